@@ -39,6 +39,7 @@ from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
+from zarathustra.datasets.sources import load_rows
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
@@ -50,7 +51,6 @@ from zarathustra.sdk.competitions.entering import Entrant, register
 from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.competitions.positions import fetch_position
 from zarathustra.sdk.competitions.registration import EntryOptions, enter_competition
-from zarathustra.sdk.datasets.sources import load_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader

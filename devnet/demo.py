@@ -29,9 +29,9 @@ from zarathustra.core.events import ChainEvent, ModelImproved, SubmissionCommitt
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.files.user_files import read_parameters
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.files.user_files import read_parameters
 from zarathustra.sdk.network.client import Client, Reader, open_client
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.operators.transactions import claim_fees

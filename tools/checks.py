@@ -51,6 +51,7 @@ GATE_TESTS = {
     "chain-services": ["chain/services", "chain/cli"],
     "chain-other": ["chain"],
     "conformance": ["conformance"],
+    "unit-converters": ["unit/converters"],
     "unit-sdk": ["unit/sdk"],
     "unit-other": ["."],
     "bus": ["bus"],
@@ -63,7 +64,7 @@ GATE_TESTS = {
 NIGHTLY_TESTS = {
     "slow-chain": ["chain"],
     "slow-simnet": ["simnet"],
-    "slow-converters": ["unit/sdk"],
+    "slow-converters": ["unit/converters"],
     "portal-histories": ["property/services/portal"],
     "float32-bits": ["property/scoring/test_float32_bits.py"],
     "float32-arm": ["property/scoring/test_float32_arm.py"],

@@ -24,7 +24,10 @@ if TYPE_CHECKING:
     from zarathustra.core.outcomes import Outcome
     from zarathustra.core.reasons import Reason
     from zarathustra.core.timeline import Step
+    from zarathustra.files.arrays import encode_data_set
+    from zarathustra.files.weights import encode_model
     from zarathustra.formats.measures import Measure
+    from zarathustra.legacy.torch_converter.convert import from_adapted, from_torch, to_torch
     from zarathustra.relaying.history import ListedEntry
     from zarathustra.scoring.model import build_module, save_parameters
     from zarathustra.sdk.api.account import Zarathustra, connect
@@ -36,10 +39,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.competitions.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
     from zarathustra.sdk.competitions.positions import Position
-    from zarathustra.sdk.converters.torch.convert import from_adapted, from_torch, to_torch
     from zarathustra.sdk.evaluation.dry_runs import Trial
-    from zarathustra.sdk.files.arrays import encode_data_set
-    from zarathustra.sdk.files.weights import encode_model
     from zarathustra.sdk.inference.loading import load_predictor
     from zarathustra.sdk.inference.predictor import Predictions, Predictor
     from zarathustra.sdk.projects.updates import Update
@@ -121,14 +121,14 @@ _MODULES: Final = {
     "check_project": "zarathustra.sdk.api.authoring",
     "connect": "zarathustra.sdk.api.account",
     "create_competition": "zarathustra.sdk.api.authoring",
-    "encode_data_set": "zarathustra.sdk.files.arrays",
-    "encode_model": "zarathustra.sdk.files.weights",
+    "encode_data_set": "zarathustra.files.arrays",
+    "encode_model": "zarathustra.files.weights",
     "format_ether": "zarathustra.core.formatting.amounts",
-    "from_adapted": "zarathustra.sdk.converters.torch.convert",
-    "from_torch": "zarathustra.sdk.converters.torch.convert",
+    "from_adapted": "zarathustra.legacy.torch_converter.convert",
+    "from_torch": "zarathustra.legacy.torch_converter.convert",
     "load_predictor": "zarathustra.sdk.inference.loading",
     "save_parameters": "zarathustra.scoring.model",
-    "to_torch": "zarathustra.sdk.converters.torch.convert",
+    "to_torch": "zarathustra.legacy.torch_converter.convert",
 }
 
 keep_old_names()

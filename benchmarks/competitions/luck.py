@@ -30,6 +30,7 @@ from sklearn.model_selection import cross_val_predict
 
 from benchmarks.competitions.real_tables import convert_entrants, load_frame, predict
 from benchmarks.competitions.variations import HiddenRows, flood, nudge
+from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, RawPreprocessing
 from zarathustra.scoring.rows import RowScorer
@@ -39,7 +40,6 @@ from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_dra
 from zarathustra.sdk.competitions.hidden_rows import encode_rows
 from zarathustra.sdk.competitions.labels import Encoded, to_encoded
 from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
-from zarathustra.sdk.datasets.sources import load_fitted_rows
 from zarathustra.sdk.projects.guarantees import GuaranteedPrize
 
 FLIGHT: Final = ["month", "day", "sched_dep_time", "sched_arr_time", "carrier", "origin", "dest", "distance"]

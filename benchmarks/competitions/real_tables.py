@@ -28,8 +28,10 @@ from safetensors.numpy import load
 from scipy.special import softmax
 
 from benchmarks.competitions.entrants import train_entrants
+from zarathustra.converters import import_model
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.promotion import mean_score
+from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_preprocessing
@@ -42,8 +44,6 @@ from zarathustra.sdk.baselines.validation import PseudoValues, score_outputs
 from zarathustra.sdk.competitions.creation import Encoded, build_competition
 from zarathustra.sdk.competitions.drafts import Draft, Options
 from zarathustra.sdk.competitions.hidden_rows import encode_rows
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.datasets.sources import load_fitted_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.guarantees import compute_loss
 from zarathustra.sdk.projects.prizes import MAX_REWARD, choose_prize

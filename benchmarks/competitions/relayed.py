@@ -38,6 +38,7 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.sending.transactions import Transaction
+from zarathustra.converters.forests import Tree, encode_forest
 from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
@@ -50,7 +51,6 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.relaying.public_split import encode_predictions
 from zarathustra.relaying.responses import Evidence
-from zarathustra.sdk.converters.forests import Tree, encode_forest
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

@@ -32,15 +32,15 @@ from benchmarks.engine.families import FAMILIES, VOCABULARY
 from benchmarks.engine.held_out import ELECTRA, HELD_OUT
 from benchmarks.engine.packages import PACKAGED
 from tools.models import HOME, MODELS, install_packages
+from zarathustra.converters import import_model
+from zarathustra.converters.onnx.table_packages import adapt_module
+from zarathustra.converters.onnx.torch_modules import ExportableCalls
 from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.model_file import measure_usage, read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture, Output, parse_open_architecture
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.converters.onnx.table_packages import adapt_module
-from zarathustra.sdk.converters.onnx.torch_modules import ExportableCalls
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
 
 TURNS: Final = 7

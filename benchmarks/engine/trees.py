@@ -30,6 +30,7 @@ from xgboost import XGBClassifier
 from benchmarks.engine.avx2 import repeat_with_avx2
 from benchmarks.engine.customers import CATEGORIES, TARGET, build_boosters, generate_customers
 from tools.paths import ROOT
+from zarathustra.converters import import_model
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import OpenArchitecture, Output
@@ -37,7 +38,6 @@ from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.onnx_export.export import export_network
-from zarathustra.sdk.converters import import_model
 
 TURNS: Final = 7
 ROWS: Final = 8192  # in one timed call

@@ -23,12 +23,12 @@ from pyarrow import csv
 from benchmarks.competitions.large_table import MEASURED
 from benchmarks.engine.customers import CATEGORIES, TARGET, fit_blend, generate_customers
 from zarathustra import load_predictor
+from zarathustra.converters import import_model
+from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.formats.model_file import measure_usage
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import apply_preprocessing
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.datasets.sources import load_fitted_rows
 
 COMMAND_LINE: Final = 'import runpy; runpy.run_module("zarathustra.cli", run_name="__main__")'
 INIT: Final = f"project init project --data rows.csv --target {TARGET} --holdout 0.15 --deadline 30d"

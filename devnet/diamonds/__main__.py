@@ -33,10 +33,10 @@ from devnet.diamonds import (
     XGBOOST,
     locate_model,
 )
+from zarathustra.converters import import_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import RawPreprocessing, parse_preprocessing
 from zarathustra.sdk.competitions.creation import Options, init_competition
-from zarathustra.sdk.converters import import_model
 from zarathustra.sdk.projects.folder import PREPROCESSING
 from zarathustra.starter_kit.table import INPUT, TARGET, build_frame
 

@@ -8,10 +8,10 @@ from scipy.special import softmax
 
 from devnet.diamonds import TABLE
 from tests.kit.onnx_models import build_project, predict
+from zarathustra.converters import import_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.sdk.converters import import_model
 from zarathustra.starter_kit.table import build_frame
 
 ROWS, TRAINING = 900, 600  # the later rows have categories and values that the model has not seen

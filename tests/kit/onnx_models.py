@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from zarathustra.converters.builder import Array, Value, write_model
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import (
@@ -14,7 +15,6 @@ from zarathustra.formats.open_architecture import (
 )
 from zarathustra.formats.ops.prices import FLOAT32_PRICE
 from zarathustra.scoring.float32.graph import Graph
-from zarathustra.sdk.converters.builder import Array, Value, write_model
 
 
 def build_project(inputs: Sequence[Input], shape: tuple[int, ...] = (1,)) -> OpenArchitecture:

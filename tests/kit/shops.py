@@ -7,9 +7,9 @@ import pandas as pd
 from scipy.special import softmax
 
 from tests.kit.onnx_models import build_project, predict
+from zarathustra.converters import import_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.sdk.converters import import_model
 from zarathustra.starter_kit.table import build_frame
 
 ROWS, PUBLIC = 900, 600  # the converter never sees the later rows, whose dates lie in later years

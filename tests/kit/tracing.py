@@ -7,14 +7,14 @@ import numpy as np
 import pandas as pd
 
 from tests.kit.shops import COLUMNS, PUBLIC, TABLE, X
+from zarathustra.converters.builder import declare_input
+from zarathustra.converters.columns import Columns
+from zarathustra.converters.features import Feature, compute_features
+from zarathustra.converters.libraries.sklearn_code import trace
+from zarathustra.converters.running import Runner
+from zarathustra.converters.tracing.symbols import locate
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawPreprocessing, Target
-from zarathustra.sdk.converters.builder import declare_input
-from zarathustra.sdk.converters.columns import Columns
-from zarathustra.sdk.converters.features import Feature, compute_features
-from zarathustra.sdk.converters.libraries.sklearn_code import trace
-from zarathustra.sdk.converters.running import Runner
-from zarathustra.sdk.converters.tracing.symbols import locate
 from zarathustra.starter_kit.table import build_frame
 
 Code = Callable[[Any], Any]

@@ -94,7 +94,8 @@ class _AliasLister:
 def _get_from_old_package(package: str, name: str) -> Any:
     if f"{package}.{name}" in MOVED:  # first, because the current package may have a different module of that name
         return import_module(f"{package}.{name}")
-    return look_into(MOVED[package])(name)
+    module = import_module(MOVED[package])
+    return _list_exports(module) if name == "__all__" else getattr(module, name)
 
 
 def _get_from_replaced_module(package: str, name: str) -> Any:
@@ -103,11 +104,16 @@ def _get_from_replaced_module(package: str, name: str) -> Any:
     if is_submodule or (name.startswith("__") and name != "__all__"):
         raise AttributeError(f"module {package!r} has no attribute {name!r}")
     module = import_module(REPLACED_BY_PACKAGE[package])
-    if name == "__all__":  # for `from package import *`
-        return [own for own in vars(module) if not own.startswith("_")]
+    if name == "__all__":
+        return _list_exports(module)
     value = getattr(module, name)
     _warn(f"{package}.{name}", f"{module.__name__}.{name}")
     return value
+
+
+def _list_exports(module: ModuleType) -> list[str]:
+    """Return the names that `from module import *` binds."""
+    return getattr(module, "__all__", [name for name in vars(module) if not name.startswith("_")])
 
 
 def _get_renamed(module: str, name: str) -> Any:

@@ -205,7 +205,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.competitions.creation.find_keys": "zarathustra.sdk.competitions.splitting.find_keys",
     "zarathustra.sdk.competitions.creation.split_rows": "zarathustra.sdk.competitions.splitting.split_rows",
     "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.sdk.baselines.validation.CONSTANT",
-    "zarathustra.sdk.competitions.drafts.DataFile": "zarathustra.sdk.datasets.data_file.DataFile",
+    "zarathustra.sdk.competitions.drafts.DataFile": "zarathustra.datasets.data_file.DataFile",
     "zarathustra.sdk.competitions.drafts.Progress": "zarathustra.sdk.baselines.validation.Progress",
     "zarathustra.sdk.competitions.drafts.PseudoValues": "zarathustra.sdk.baselines.validation.PseudoValues",
     "zarathustra.sdk.competitions.drafts.Validation": "zarathustra.sdk.baselines.validation.Validation",
@@ -218,26 +218,24 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.competitions.test_set_copies.KeptTestSets": (
         "zarathustra.sdk.competitions.test_set_copies.LocalTestSetStore"
     ),
-    "zarathustra.sdk.converters.columns.format_some": "zarathustra.sdk.converters.columns.format_first_values",
-    "zarathustra.sdk.converters.onnx.ops.layers.convert_recurrence": (
-        "zarathustra.sdk.converters.onnx.ops.recurrence.convert_recurrence"
+    "zarathustra.converters.columns.format_some": "zarathustra.converters.columns.format_first_values",
+    "zarathustra.converters.onnx.ops.layers.convert_recurrence": (
+        "zarathustra.converters.onnx.ops.recurrence.convert_recurrence"
     ),
-    "zarathustra.sdk.converters.onnx.ops.movement.convert_gather": (
-        "zarathustra.sdk.converters.onnx.ops.indexing.convert_gather"
+    "zarathustra.converters.onnx.ops.movement.convert_gather": (
+        "zarathustra.converters.onnx.ops.indexing.convert_gather"
     ),
-    "zarathustra.sdk.converters.onnx.ops.movement.convert_one_hot": (
-        "zarathustra.sdk.converters.onnx.ops.indexing.convert_one_hot"
+    "zarathustra.converters.onnx.ops.movement.convert_one_hot": (
+        "zarathustra.converters.onnx.ops.indexing.convert_one_hot"
     ),
-    "zarathustra.sdk.converters.onnx.ops.movement.mix_along": (
-        "zarathustra.sdk.converters.onnx.ops.movement.apply_linear_along"
+    "zarathustra.converters.onnx.ops.movement.mix_along": (
+        "zarathustra.converters.onnx.ops.movement.apply_linear_along"
     ),
-    "zarathustra.sdk.converters.onnx.ops.reductions.convert_arg_extremum": (
-        "zarathustra.sdk.converters.onnx.ops.ranking.convert_arg_extremum"
+    "zarathustra.converters.onnx.ops.reductions.convert_arg_extremum": (
+        "zarathustra.converters.onnx.ops.ranking.convert_arg_extremum"
     ),
-    "zarathustra.sdk.datasets.tables.layout.count_named": (
-        "zarathustra.sdk.datasets.tables.layout.count_matching_columns"
-    ),
-    "zarathustra.sdk.datasets.tables.table.draw_rows": "zarathustra.sdk.datasets.tables.table.sample_row_mask",
+    "zarathustra.datasets.tables.layout.count_named": ("zarathustra.datasets.tables.layout.count_matching_columns"),
+    "zarathustra.datasets.tables.table.draw_rows": "zarathustra.datasets.tables.table.sample_row_mask",
     "zarathustra.sdk.evaluation.dry_runs.draw_often": "zarathustra.sdk.evaluation.dry_runs.repeat_evaluation",
     "zarathustra.sdk.evaluation.memorization.measure_recall": (
         "zarathustra.sdk.evaluation.memorization.measure_memorization"
@@ -316,11 +314,11 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.templates.public_rows.encode_document": "zarathustra.sdk.projects.documents.encode_document",
     "zarathustra.sdk.templates.public_rows.name_project": "zarathustra.sdk.templates.public_rows.build_default_title",
     "zarathustra.sdk.templates.texts.MANY_REPEATS": "zarathustra.sdk.competitions.texts.MANY_REPEATS",
-    "zarathustra.sdk.templates.texts.MAX_HIDDEN_SEQUENCES": "zarathustra.sdk.datasets.splits.MAX_HIDDEN_ROWS",
+    "zarathustra.sdk.templates.texts.MAX_HIDDEN_SEQUENCES": "zarathustra.datasets.splits.MAX_HIDDEN_ROWS",
     "zarathustra.sdk.templates.texts.PASSAGE": "zarathustra.sdk.competitions.texts.PASSAGE",
     "zarathustra.sdk.templates.texts.SAMPLED_PASSAGES": "zarathustra.sdk.competitions.texts.SAMPLED_PASSAGES",
     "zarathustra.sdk.templates.texts.build_text_parts": "zarathustra.sdk.competitions.texts.build_text_parts",
-    "zarathustra.sdk.templates.texts.load_tokenizer": "zarathustra.sdk.datasets.tokens.load_tokenizer",
+    "zarathustra.sdk.templates.texts.load_tokenizer": "zarathustra.datasets.tokens.load_tokenizer",
     "zarathustra.sdk.templates.texts.split_text": "zarathustra.sdk.competitions.texts.split_text",
     "zarathustra.sdk.templates.texts.warn_of_repeats": "zarathustra.sdk.competitions.texts.check_text_overlap",
     "zarathustra.starter_kit.brief.write_gain": "zarathustra.starter_kit.brief.format_micro_gain",
@@ -365,7 +363,7 @@ RENAMED_METHODS: Final[dict[str, str]] = {
     "zarathustra.runtime.rate_limits.per_block.PerBlockLimiter.has_place": "has_capacity",
     "zarathustra.runtime.watchdog.Watchdog.keep_feeding": "run_reset_loop",
     "zarathustra.scoring.legacy_exact.graph.Graph.iter_late": "iter_deferred_outputs",
-    "zarathustra.sdk.converters.precision.Evidence.choose_reading": "infer_precision",
+    "zarathustra.converters.precision.Evidence.choose_reading": "infer_precision",
     "zarathustra.signing.signer.LocalSigner.learn_votes": "import_signed_votes",
     "zarathustra.store.blocks.DirectoryBlocks.get_again": "get_and_touch",
     "zarathustra.store.blocks.DirectoryBlocks.give_again": "touch_block",

@@ -1,4 +1,4 @@
-// Parses numbers and classes in table cells, as zarathustra/sdk/datasets/tables/cells.py and
+// Parses numbers and classes in table cells, as zarathustra/datasets/tables/cells.py and
 // zarathustra/sdk/predictions/classes.py do. Units and times of day are left to the command line.
 import { cleanText, foldCase, indexUnique, quote, TRY_COMMAND_LINE } from "./texts.js";
 

@@ -1,4 +1,4 @@
-// Splits a CSV file into named columns of clean text, as zarathustra/sdk/datasets/tables/csv_file.py does.
+// Splits a CSV file into named columns of clean text, as zarathustra/datasets/tables/csv_file.py does.
 import { isNumber } from "./cells.js";
 import { cleanText, foldCase, quote, TRY_COMMAND_LINE } from "./texts.js";
 

@@ -1,4 +1,4 @@
-// Cleans, compares and quotes the cells of a table as zarathustra/sdk/datasets/tables does.
+// Cleans, compares and quotes the cells of a table as zarathustra/datasets/tables does.
 const PLAIN = /^[!-~]*$/;
 const INVISIBLE = /[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\xad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]/g;
 const FULL_WIDTH = /[\uff01-\uff5e]/g;

@@ -37,7 +37,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 PASSWORD = "correct horse"
-# Blocks marked `py` need published models, so tests/unit/sdk/converters/test_public_models.py runs them instead.
+# Blocks marked `py` need published models, so tests/unit/converters/test_public_models.py runs them instead.
 BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COLUMNS = 80
 

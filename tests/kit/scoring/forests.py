@@ -6,6 +6,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from tests.kit.scoring.fused_graphs import RULES
+from zarathustra.converters.forests import Tree, encode_forest
 from zarathustra.formats.architecture import FLOAT32, build_architecture
 from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.formats.ops.trees import Forest, read_forest
@@ -13,7 +14,6 @@ from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer
 from zarathustra.scoring.float32.reference import Kernels
-from zarathustra.sdk.converters.forests import Tree, encode_forest
 
 SPECIALS = [np.nan, np.inf, -np.inf, 0, -0.0, -1.5]
 VALUES = np.array([*SPECIALS, -1, 0.1, 0.5, 1, 2, 7, 8, 29, 30, 31, 32, 33, 299, 300, 5000, 5008, 2**24, 2**32], "f4")

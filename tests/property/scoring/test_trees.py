@@ -14,6 +14,7 @@ from onnxruntime import InferenceSession
 from benchmarks.models.extremes import build_chain
 from tests.kit.scoring.forests import draw_forest, parse_forest, plan_forest, predict_plainly, run_forest, walk_forest
 from tests.kit.sizes import on_random_networks
+from zarathustra.converters.forests import Tree, below, encode_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.model_file import encode_model, read_model
@@ -25,7 +26,6 @@ from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.float32.trees import BIT_SET, Scan, build_forest, compile_scan
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
-from zarathustra.sdk.converters.forests import Tree, below, encode_forest
 
 
 def stump(threshold: float = 0.0, categories: dict | None = None) -> Tree:

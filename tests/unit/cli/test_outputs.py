@@ -9,7 +9,7 @@ from tests.kit.chain.deployment import build_record
 from zarathustra.chain.deployments.deployment import dump_record, load_record
 from zarathustra.cli.administrator.deploy import Outputs
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
 
 IPFS = "http://127.0.0.1:5001"

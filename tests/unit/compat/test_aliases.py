@@ -19,7 +19,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated. use :Deprecati
 OLD_PROGRAM = """\
 import importlib
 from zarathustra.sdk.watch import poll
-importlib.import_module("zarathustra.sdk.files")
+importlib.import_module("zarathustra.sdk.network")
 importlib.import_module("zarathustra.sdk.credits")
 from zarathustra.core.bounded_dict import Newest
 """
@@ -80,6 +80,12 @@ def test_module_replaced_by_a_package_keeps_its_names() -> None:
     namespace = {}
     exec("from zarathustra.sdk.network import *", namespace)  # noqa: S102
     assert resolve("zarathustra.sdk.network.Network") is namespace["Network"] is config.Network
+
+
+def test_module_that_became_a_package_and_then_moved_keeps_its_names() -> None:
+    namespace = {}
+    exec("from zarathustra.sdk.files import *", namespace)  # noqa: S102
+    assert namespace["read_file"] is resolve("zarathustra.sdk.files.reading.read_file")
 
 
 def test_old_package_prefers_its_own_module_to_a_namesake_in_the_new_package() -> None:

@@ -26,10 +26,10 @@ from zarathustra.cli.reader.config import adopt_network
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
+from zarathustra.files.user_files import read_text
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.administration.founding import Founding, check_founding
 from zarathustra.sdk.administration.website import USDC_BONDS, WebsiteFolder
-from zarathustra.sdk.files.user_files import read_text
 from zarathustra.sdk.network.config import NetworkFile
 
 MAX_URLS_BYTES: Final = 16_384

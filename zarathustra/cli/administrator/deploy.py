@@ -30,11 +30,11 @@ from zarathustra.cli.context import (
 )
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
+from zarathustra.files.user_files import WriteFile, reserve_file
 from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.network_file import may_hold_secret
 from zarathustra.sdk.administration.deployer import deploy_contracts
-from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network
 from zarathustra.signing.keys import EcdsaSecretKey
 

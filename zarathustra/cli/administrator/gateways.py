@@ -13,7 +13,7 @@ from zarathustra.cli.administrator.calls import administrate
 from zarathustra.cli.context import NEW_FILE, Account, echo_command_result, owner_options
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import NetworkFile, dump_network
 
 

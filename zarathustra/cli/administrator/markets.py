@@ -16,8 +16,8 @@ from zarathustra.cli.administrator.calls import administrate, call_options, make
 from zarathustra.cli.context import NEW_FILE, Account, StrictIntRange, echo_command_result, owner_options
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.administration.calls import Administrator
-from zarathustra.sdk.files.user_files import reserve_file
 from zarathustra.sdk.network.config import NetworkFile, dump_network
 
 number_argument = click.argument("number", type=StrictIntRange(1, MAX_MARKET))

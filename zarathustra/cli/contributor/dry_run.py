@@ -12,11 +12,11 @@ from zarathustra.cli.running import read
 from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
-from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.config import Network
 
 

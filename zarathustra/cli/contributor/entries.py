@@ -21,7 +21,7 @@ from zarathustra.cli.contributor.checking import ModelFile, model_argument, prep
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.sponsored import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
 from zarathustra.sdk.submissions.tickets import TicketFolder

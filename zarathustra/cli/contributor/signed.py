@@ -21,7 +21,7 @@ from zarathustra.cli.contributor.session import Session, describe_standing, tick
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.contributor import read_saved_parameters, upload_model

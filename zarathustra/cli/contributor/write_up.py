@@ -7,9 +7,9 @@ import click
 from zarathustra.cli.context import FILE, ID, Account, echo_command_result, signing_options
 from zarathustra.cli.running import act
 from zarathustra.core.types import ProjectId
+from zarathustra.files.user_files import read_text
 from zarathustra.formats.posts import MAX_WRITE_UP_BYTES
 from zarathustra.sdk.competitions.write_ups import attach_write_up
-from zarathustra.sdk.files.user_files import read_text
 from zarathustra.sdk.network.config import Network
 
 

@@ -32,9 +32,9 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Topic, Wei
+from zarathustra.files.user_files import write_file
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import PREFIX, load_settings
-from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.operators.compose import ENV_FILE, Compose

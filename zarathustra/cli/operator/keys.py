@@ -25,7 +25,7 @@ from zarathustra.cli.operator.stake import run_with_account
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys

@@ -9,8 +9,8 @@ import click
 from zarathustra.cli.context import FILE
 from zarathustra.cli.owner.escrow import call_options, send_call
 from zarathustra.cli.owner.relayers import print_warning
+from zarathustra.files.user_files import read_file
 from zarathustra.formats.metadata import MAX_BYTES
-from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.publishing.announcements import link_forum, post_announcement
 from zarathustra.sdk.publishing.owner import change_metadata
 

@@ -305,9 +305,9 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
 
 def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
     """Build a project with public test rows from a data file, after warning the user that they will be public."""
-    from zarathustra.sdk.datasets.features import build_features
-    from zarathustra.sdk.datasets.sources import load_table
-    from zarathustra.sdk.datasets.tokens import is_text_file
+    from zarathustra.datasets.features import build_features
+    from zarathustra.datasets.sources import load_table
+    from zarathustra.datasets.tokens import is_text_file
     from zarathustra.sdk.templates.public_rows import build_default_title, build_start
     from zarathustra.sdk.templates.texts import build_text_start
 

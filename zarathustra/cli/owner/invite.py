@@ -11,8 +11,8 @@ import click
 from zarathustra.cli.context import FILE, ID, Account, echo_json, signing_options
 from zarathustra.cli.running import act
 from zarathustra.core.types import ProjectId
+from zarathustra.files.user_files import read_text
 from zarathustra.sdk.competitions import invitations
-from zarathustra.sdk.files.user_files import read_text
 from zarathustra.sdk.network.config import Network
 
 MAX_NAMES_BYTES: Final = 2**20

@@ -15,8 +15,8 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.files.user_files import WriteFile, reserve_file
 from zarathustra.formats.preprocessing import SentencePreprocessing, Supervised, list_targets
-from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.inference.streaming import write_predictions

@@ -9,9 +9,9 @@ import click
 from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_command_result, json_option, network_option
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.files.user_files import read_file, write_file
 from zarathustra.sdk.audits.receipts import MAX_RECEIPT_BYTES, build_receipt, verify_receipt
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.files.user_files import read_file, write_file
 from zarathustra.sdk.network.config import Network
 
 REFUSED: Final = 1

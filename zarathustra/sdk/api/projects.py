@@ -16,6 +16,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.files.user_files import read_file
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
@@ -35,7 +36,6 @@ from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_up
 from zarathustra.sdk.evaluation.dry_runs import Trial
-from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.projects.download import fetch_files

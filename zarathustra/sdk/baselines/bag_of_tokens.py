@@ -6,12 +6,12 @@ from typing import Any, Final
 import numpy as np
 from scipy import sparse
 
+from zarathustra.converters.arithmetic import affine, divide, elementwise, total
+from zarathustra.converters.builder import Value
+from zarathustra.converters.shaping import lookup, take
+from zarathustra.datasets.features import Rows
 from zarathustra.formats.preprocessing import Array, SentencePreprocessing
 from zarathustra.sdk.baselines.problem import Problem
-from zarathustra.sdk.converters.arithmetic import affine, divide, elementwise, total
-from zarathustra.sdk.converters.builder import Value
-from zarathustra.sdk.converters.shaping import lookup, take
-from zarathustra.sdk.datasets.features import Rows
 
 MAX_WEIGHTS: Final = 2_000_000  # tokens × outputs; with many classes, the rarest tokens are left out
 MAX_WORK: Final = 5_000_000  # rows × outputs in one fit

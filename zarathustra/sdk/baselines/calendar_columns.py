@@ -8,11 +8,11 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from sklearn.base import BaseEstimator, TransformerMixin
 
+from zarathustra.converters.arithmetic import elementwise
+from zarathustra.converters.calendar import extract_date_part
+from zarathustra.converters.features import Frame, to_frame
+from zarathustra.converters.shaping import concatenate, lookup
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, join_dates, locate_dates
-from zarathustra.sdk.converters.arithmetic import elementwise
-from zarathustra.sdk.converters.calendar import extract_date_part
-from zarathustra.sdk.converters.features import Frame, to_frame
-from zarathustra.sdk.converters.shaping import concatenate, lookup
 
 DAY_PARTS: Final = ("year", "month", "day", "day_of_week", "day_of_year")
 TIME_PARTS: Final = ("hour", "minute")

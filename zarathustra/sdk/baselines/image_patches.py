@@ -9,14 +9,14 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.converters.arithmetic import affine, elementwise, linear
+from zarathustra.converters.builder import Value, apply, declare_input
+from zarathustra.converters.running import Runner
+from zarathustra.converters.shaping import concatenate
+from zarathustra.datasets.features import Rows
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.baselines.problem import Problem, sample_rows
-from zarathustra.sdk.converters.arithmetic import affine, elementwise, linear
-from zarathustra.sdk.converters.builder import Value, apply, declare_input
-from zarathustra.sdk.converters.running import Runner
-from zarathustra.sdk.converters.shaping import concatenate
-from zarathustra.sdk.datasets.features import Rows
 
 SIDE: Final = 32  # larger images are shrunk by a whole factor, but not below this
 KERNEL: Final = 5

@@ -7,6 +7,9 @@ from typing import Any, Final, Protocol
 import numpy as np
 from sklearn.linear_model import LogisticRegression, Ridge
 
+from zarathustra.converters.arithmetic import affine, clip, elementwise, to_value
+from zarathustra.converters.builder import Value, declare_input, write_model
+from zarathustra.datasets.features import Rows
 from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
@@ -15,9 +18,6 @@ from zarathustra.sdk.baselines.network_training import compute_loss, expand_to_a
 from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
 from zarathustra.sdk.baselines.problem import Problem, sample_rows
 from zarathustra.sdk.baselines.validation import CONSTANT, LINEAR
-from zarathustra.sdk.converters.arithmetic import affine, clip, elementwise, to_value
-from zarathustra.sdk.converters.builder import Value, declare_input, write_model
-from zarathustra.sdk.datasets.features import Rows
 
 MAX_ITERATIONS: Final = 100
 MAX_LOGARITHM: Final = 80  # float32 holds the exponential of this

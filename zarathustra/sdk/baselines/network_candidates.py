@@ -12,6 +12,7 @@ from safetensors.numpy import load, save
 from sklearn.decomposition import PCA
 from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostingRegressor
 
+from zarathustra.datasets.features import Rows
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.formats.preprocessing import Array
@@ -30,7 +31,6 @@ from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
 from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
 from zarathustra.sdk.baselines.sklearn_models import choose_loss, predict_outputs
 from zarathustra.sdk.baselines.validation import BOOSTED, CONSTANT, LINEAR, MLP, Progress
-from zarathustra.sdk.datasets.features import Rows
 from zarathustra.sdk.projects.defaults import build_random_parameters
 
 MLP_WORK: Final = 15_000_000_000  # rows × parameters × epochs

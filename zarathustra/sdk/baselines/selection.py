@@ -7,6 +7,7 @@ import numpy as np
 from threadpoolctl import threadpool_limits
 
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.features import Rows
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, ImagePreprocessing, RawPreprocessing, SentencePreprocessing
@@ -30,7 +31,6 @@ from zarathustra.sdk.baselines.validation import (
     PseudoValues,
     Validation,
 )
-from zarathustra.sdk.datasets.features import Rows
 
 REFERENCES: Final = (CONSTANT, LINEAR, BOOSTED)
 OWN_REMARK: Final = "If your model was trained on these rows, its score is too good, and the estimates are too low."

@@ -14,6 +14,10 @@ from sklearn.multioutput import MultiOutputRegressor
 from sklearn.pipeline import make_pipeline
 from threadpoolctl import threadpool_limits
 
+from zarathustra.converters import import_model
+from zarathustra.converters.arithmetic import to_value
+from zarathustra.converters.builder import declare_input, write_model
+from zarathustra.datasets.features import Rows
 from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawColumn, RawPreprocessing
@@ -28,10 +32,6 @@ from zarathustra.sdk.baselines.sklearn_models import (
     predict_outputs,
 )
 from zarathustra.sdk.baselines.validation import BOOSTED, CONSTANT, LINEAR, UNTUNED
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.converters.arithmetic import to_value
-from zarathustra.sdk.converters.builder import declare_input, write_model
-from zarathustra.sdk.datasets.features import Rows
 from zarathustra.system.threads import count_cores, run_in_background
 
 # These limits keep `project init` to seconds for most tables, and to about two minutes for a million rows. A cell is

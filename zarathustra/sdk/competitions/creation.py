@@ -6,6 +6,13 @@ from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import take_rows
+from zarathustra.datasets.originals import attach_originals
+from zarathustra.datasets.sources import Table
+from zarathustra.datasets.splits import list_folds
+from zarathustra.datasets.tables.columns import CONVERTED_TO_UTC
+from zarathustra.datasets.text_columns import warn_about_unused_text
+from zarathustra.datasets.tokens import is_text_file
 from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, Tabular, list_targets
 from zarathustra.sdk.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.sdk.baselines.selection import train_baseline, validate_own_model
@@ -25,14 +32,7 @@ from zarathustra.sdk.competitions.prediction_files import build_prediction_parts
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
 from zarathustra.sdk.competitions.texts import build_text_parts
-from zarathustra.sdk.converters.label_check import check_labels
-from zarathustra.sdk.datasets.features import take_rows
-from zarathustra.sdk.datasets.originals import attach_originals
-from zarathustra.sdk.datasets.sources import Table
-from zarathustra.sdk.datasets.splits import list_folds
-from zarathustra.sdk.datasets.tables.columns import CONVERTED_TO_UTC
-from zarathustra.sdk.datasets.text_columns import warn_about_unused_text
-from zarathustra.sdk.datasets.tokens import is_text_file
+from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import require_empty
 from zarathustra.sdk.templates.folders import write_competition
 from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project

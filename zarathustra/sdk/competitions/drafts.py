@@ -20,6 +20,7 @@ from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
+from zarathustra.datasets.data_file import DataFile
 from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_evaluator
@@ -35,7 +36,6 @@ from zarathustra.sdk.competitions.flooding import MEDIAN_DEVIATIONS, estimate_lu
 from zarathustra.sdk.competitions.labels import Encoded
 from zarathustra.sdk.competitions.margins import choose_margin, describe_entry_rules, warn_about_bots, warn_about_copies
 from zarathustra.sdk.competitions.sealing import Secrets, seal_leaderboard
-from zarathustra.sdk.datasets.data_file import DataFile
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts

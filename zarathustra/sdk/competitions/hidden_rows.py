@@ -8,6 +8,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import format_count, take_rows
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.metadata import clean_text
@@ -29,7 +30,6 @@ from zarathustra.sdk.baselines.validation import Validation, score_outputs
 from zarathustra.sdk.competitions.drafts import Options
 from zarathustra.sdk.competitions.labels import Encoded, attach_labels
 from zarathustra.sdk.competitions.splitting import describe_split
-from zarathustra.sdk.datasets.features import format_count, take_rows
 from zarathustra.sdk.projects.documents import encode_document
 
 TEST_SET_IS: Final = "The hidden test set is"

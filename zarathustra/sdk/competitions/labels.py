@@ -9,6 +9,9 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.data_file import DataFile
+from zarathustra.datasets.features import HEADER_BYTES, Rows, format_count
+from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.preprocessing import (
     Array,
@@ -20,9 +23,6 @@ from zarathustra.formats.preprocessing import (
     is_unscaled,
     list_targets,
 )
-from zarathustra.sdk.datasets.data_file import DataFile
-from zarathustra.sdk.datasets.features import HEADER_BYTES, Rows, format_count
-from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 
 NOTABLE_ROUNDING: Final = 1e-3  # of a target's standard deviation

@@ -8,6 +8,20 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.categories import list_categories
+from zarathustra.datasets.features import (
+    Features,
+    Rows,
+    drop_columns,
+    find_labelled_rows,
+    fit_features,
+    is_classification,
+    take_rows,
+)
+from zarathustra.datasets.sources import Table
+from zarathustra.datasets.splits import Split
+from zarathustra.datasets.tables.table import find_column, fold_name
+from zarathustra.datasets.tokens import read_tokenizer
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.holdout import MAX_ROWS
 from zarathustra.formats.open_architecture import MAX_SCALE, MIN_SCALE, Output
@@ -35,20 +49,6 @@ from zarathustra.sdk.competitions.labels import (
 from zarathustra.sdk.competitions.metric_choice import choose_scoring
 from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.competitions.splitting import require_training_rows, split_rows
-from zarathustra.sdk.datasets.categories import list_categories
-from zarathustra.sdk.datasets.features import (
-    Features,
-    Rows,
-    drop_columns,
-    find_labelled_rows,
-    fit_features,
-    is_classification,
-    take_rows,
-)
-from zarathustra.sdk.datasets.sources import Table
-from zarathustra.sdk.datasets.splits import Split
-from zarathustra.sdk.datasets.tables.table import find_column, fold_name
-from zarathustra.sdk.datasets.tokens import read_tokenizer
 from zarathustra.sdk.templates.ceilings import (
     describe_open_architecture,
     describe_pretrained_architecture,

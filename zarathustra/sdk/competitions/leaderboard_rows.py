@@ -13,6 +13,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ProjectId
+from zarathustra.files.arrays import decode_arrays, encode_data_set
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
@@ -28,7 +29,6 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
-from zarathustra.sdk.files.arrays import decode_arrays, encode_data_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers, sign_in, try_relayers
 from zarathustra.sdk.network.storing import store_named_files

@@ -8,11 +8,11 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.tables.cells import BOOLEANS
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, MAX_TARGETS
 from zarathustra.formats.metrics import MEAN_ACCURACY, METRICS, Metric, Task, get_metric
 from zarathustra.formats.preprocessing import Array, Target, match_categories
 from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
-from zarathustra.sdk.datasets.tables.cells import BOOLEANS
 
 # Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
 IMBALANCE: Final = 1.5

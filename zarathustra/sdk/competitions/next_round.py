@@ -16,6 +16,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.datasets.categories import list_categories, list_input_categories
+from zarathustra.datasets.features import HEADER_BYTES, take_rows
+from zarathustra.datasets.images import load_images
+from zarathustra.datasets.originals import attach_originals, decode_rows, read_originals
+from zarathustra.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
+from zarathustra.datasets.tables.cells import POINT
+from zarathustra.datasets.text_files import load_text_files
+from zarathustra.datasets.tokens import load_tokens
 from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
@@ -69,14 +77,6 @@ from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.competitions.splitting import find_keys, split_rows
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
-from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
-from zarathustra.sdk.datasets.features import HEADER_BYTES, take_rows
-from zarathustra.sdk.datasets.images import load_images
-from zarathustra.sdk.datasets.originals import attach_originals, decode_rows, read_originals
-from zarathustra.sdk.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
-from zarathustra.sdk.datasets.tables.cells import POINT
-from zarathustra.sdk.datasets.text_files import load_text_files
-from zarathustra.sdk.datasets.tokens import load_tokens
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects import folder as files
 from zarathustra.sdk.projects.definition import Artefacts

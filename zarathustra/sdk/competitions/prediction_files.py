@@ -10,6 +10,13 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import Rows, format_count, take_rows
+from zarathustra.datasets.splits import (
+    MAX_LEADERBOARD_OUTPUTS,
+    MAX_LEADERBOARD_ROWS,
+    MIN_LEADERBOARD_ROWS,
+)
+from zarathustra.datasets.tables.table import RawTable
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text
@@ -32,13 +39,6 @@ from zarathustra.sdk.competitions.labels import Encoded, check_target_precision,
 from zarathustra.sdk.competitions.layout import measure_target_scale
 from zarathustra.sdk.competitions.metric_choice import choose_scoring, put_positive_class_last
 from zarathustra.sdk.competitions.splitting import describe_split, find_keys
-from zarathustra.sdk.datasets.features import Rows, format_count, take_rows
-from zarathustra.sdk.datasets.splits import (
-    MAX_LEADERBOARD_OUTPUTS,
-    MAX_LEADERBOARD_ROWS,
-    MIN_LEADERBOARD_ROWS,
-)
-from zarathustra.sdk.datasets.tables.table import RawTable
 from zarathustra.sdk.predictions.board_split import split_solution, warn_about_shared_groups
 from zarathustra.sdk.predictions.data_folder import list_data_files, pack_data_files
 from zarathustra.sdk.predictions.entries import Template, read_predictions, write_sample

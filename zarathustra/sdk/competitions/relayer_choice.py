@@ -13,8 +13,8 @@ from zarathustra.core.competition import Payee
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId
+from zarathustra.files.user_files import read_file
 from zarathustra.relaying.codec import decode, encode
-from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.system.atomic_files import PRIVATE, replace_file

@@ -8,14 +8,10 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import OPEN_FORMAT
-from zarathustra.formats.evaluators.holdout import MIN_ROWS
-from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
-from zarathustra.sdk.competitions.drafts import Options
-from zarathustra.sdk.datasets.features import Rows, drop_columns, format_count
-from zarathustra.sdk.datasets.images import PhotoSize
-from zarathustra.sdk.datasets.sources import Table, is_image_folder, load_table
-from zarathustra.sdk.datasets.splits import (
+from zarathustra.datasets.features import Rows, drop_columns, format_count
+from zarathustra.datasets.images import PhotoSize
+from zarathustra.datasets.sources import Table, is_image_folder, load_table
+from zarathustra.datasets.splits import (
     MIN_TRAINING_ROWS,
     Split,
     count_hidden_rows,
@@ -24,10 +20,14 @@ from zarathustra.sdk.datasets.splits import (
     split_by_group,
     split_by_time,
 )
-from zarathustra.sdk.datasets.tables.columns import encode_texts
-from zarathustra.sdk.datasets.tables.table import find_column
-from zarathustra.sdk.datasets.text_columns import select_sentences
-from zarathustra.sdk.datasets.text_files import is_text_folder
+from zarathustra.datasets.tables.columns import encode_texts
+from zarathustra.datasets.tables.table import find_column
+from zarathustra.datasets.text_columns import select_sentences
+from zarathustra.datasets.text_files import is_text_folder
+from zarathustra.formats.architecture import OPEN_FORMAT
+from zarathustra.formats.evaluators.holdout import MIN_ROWS
+from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
+from zarathustra.sdk.competitions.drafts import Options
 
 
 def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table, Array | None]:

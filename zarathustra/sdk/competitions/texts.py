@@ -8,14 +8,14 @@ from safetensors.numpy import load
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.splits import count_hidden_rows
+from zarathustra.datasets.tokens import load_tokens
 from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, TextPreprocessing
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.sdk.baselines.bigrams import build_bigram_baseline
 from zarathustra.sdk.competitions.drafts import Options, Parts, count_scorable_rows, describe_scoring
-from zarathustra.sdk.datasets.splits import count_hidden_rows
-from zarathustra.sdk.datasets.tokens import load_tokens
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.templates.texts import (
     INPUT,

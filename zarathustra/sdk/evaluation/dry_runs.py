@@ -16,6 +16,7 @@ from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
+from zarathustra.files.weights import fit_submission
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.model_file import Usage, measure_usage
@@ -30,7 +31,6 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
-from zarathustra.sdk.files.weights import fit_submission
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_files

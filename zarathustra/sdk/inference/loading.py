@@ -10,12 +10,12 @@ from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.files.user_files import read_parameters, read_text
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import PredictionFiles, Supervised, TextPreprocessing, parse_preprocessing
-from zarathustra.sdk.files.user_files import read_parameters, read_text
 from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champion_copy
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader

@@ -16,6 +16,8 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.images import load_images
+from zarathustra.datasets.sources import is_parquet, load_fitted_rows, load_rows
 from zarathustra.exact.rows import compute_softmax
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
@@ -33,8 +35,6 @@ from zarathustra.formats.preprocessing import (
     list_targets,
 )
 from zarathustra.scoring.engines import Graph, build_graph
-from zarathustra.sdk.datasets.images import load_images
-from zarathustra.sdk.datasets.sources import is_parquet, load_fitted_rows, load_rows
 from zarathustra.sdk.inference.category_counts import count_categories
 from zarathustra.sdk.inference.sentences import read_sentences
 from zarathustra.sdk.inference.tokenizer_export import export_tokenizer

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from zarathustra.datasets.sources import is_image_folder, load_rows
+from zarathustra.datasets.tables.table import fold_name
+from zarathustra.datasets.text_files import load_lines, load_text_files, read_text_file
+from zarathustra.datasets.tokens import is_text_file
 from zarathustra.formats.preprocessing import Columns, SentencePreprocessing
-from zarathustra.sdk.datasets.sources import is_image_folder, load_rows
-from zarathustra.sdk.datasets.tables.table import fold_name
-from zarathustra.sdk.datasets.text_files import load_lines, load_text_files, read_text_file
-from zarathustra.sdk.datasets.tokens import is_text_file
 
 _FILE_NAME: Final = re.compile(r"(?i).*\.(csv|tsv|txt|jsonl?|parquet|feather|xlsx?|ods|gz|zip)")
 

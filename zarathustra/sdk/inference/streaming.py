@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import IO, Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.batches import BATCH_BYTES, NeedsWholeTable, ReadBatch, iter_batches
+from zarathustra.datasets.containers import DAMAGE
+from zarathustra.datasets.sources import is_parquet, parse_fitted_rows
 from zarathustra.formats.preprocessing import Tabular
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.datasets.batches import BATCH_BYTES, NeedsWholeTable, ReadBatch, iter_batches
-from zarathustra.sdk.datasets.containers import DAMAGE
-from zarathustra.sdk.datasets.sources import is_parquet, parse_fitted_rows
 from zarathustra.sdk.inference.category_counts import CategoryCounts, count_categories
 from zarathustra.sdk.inference.predictor import Predictor, format_csv, predict_columns
 from zarathustra.system.threads import count_cores

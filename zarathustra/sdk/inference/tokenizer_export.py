@@ -4,9 +4,9 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+from zarathustra.datasets.tables.table import FULL_WIDTH, INVISIBLE, clean_text
 from zarathustra.formats.preprocessing import SentencePreprocessing
 from zarathustra.formats.preprocessing.sentences import MAX_TOKEN_CHARACTERS, parse_tokenizer
-from zarathustra.sdk.datasets.tables.table import FULL_WIDTH, INVISIBLE, clean_text
 
 
 def export_tokenizer(sentences: SentencePreprocessing) -> str:

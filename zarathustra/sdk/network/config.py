@@ -6,6 +6,7 @@ from typing import Final
 from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.user_files import read_file, write_file
 from zarathustra.runtime.network_file import (
     DEFAULT_ENGINES,
     DEVELOPMENT_CHAINS,
@@ -17,7 +18,6 @@ from zarathustra.runtime.network_file import (
     dump_network,
     parse_network_file,
 )
-from zarathustra.sdk.files.user_files import read_file, write_file
 
 __all__ = [
     "DEFAULT_ENGINES",

@@ -17,9 +17,9 @@ from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
+from zarathustra.files.user_files import read_text
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.settings import Secret
-from zarathustra.sdk.files.user_files import read_text
 from zarathustra.sdk.network.pinning_hints import connect_to, fetch_origins
 from zarathustra.system.http_client import (
     JSON_HEADERS,

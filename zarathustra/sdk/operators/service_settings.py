@@ -10,8 +10,8 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.core.types import Address, OperatorId
+from zarathustra.files.user_files import read_file
 from zarathustra.formats.architecture import CPU, CUDA, LARGE_ENGINES
-from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.store.endpoints import is_loopback
 

@@ -7,12 +7,12 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import Rows
+from zarathustra.datasets.splits import LEADERBOARD_SHARE, MIN_LEADERBOARD_GROUPS, MIN_LEADERBOARD_ROWS
+from zarathustra.datasets.tables.columns import encode_texts
+from zarathustra.datasets.tables.table import RawTable, refuse
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, is_present
-from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.splits import LEADERBOARD_SHARE, MIN_LEADERBOARD_GROUPS, MIN_LEADERBOARD_ROWS
-from zarathustra.sdk.datasets.tables.columns import encode_texts
-from zarathustra.sdk.datasets.tables.table import RawTable, refuse
 from zarathustra.sdk.predictions.ids import mark_first_matches, parse_column
 from zarathustra.sdk.predictions.leaks import explain_by_group
 from zarathustra.sdk.predictions.public_tables import PublicTestTable

@@ -6,9 +6,9 @@ from contextlib import suppress
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.features import Rows
+from zarathustra.datasets.tables.cells import BOOLEANS, POINT, find_decimal_mark, is_missing, require_numbers
 from zarathustra.formats.preprocessing import match_categories
-from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.tables.cells import BOOLEANS, POINT, find_decimal_mark, is_missing, require_numbers
 
 
 def match_classes(classes: Sequence[str], texts: Sequence[str]) -> Rows:

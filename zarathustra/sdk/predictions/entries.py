@@ -14,13 +14,13 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.features import Rows, format_count
+from zarathustra.datasets.sources import MAX_TABLE_BYTES, load_cells
+from zarathustra.datasets.tables.columns import parse_columns
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, refuse
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles
-from zarathustra.sdk.datasets.features import Rows, format_count
-from zarathustra.sdk.datasets.sources import MAX_TABLE_BYTES, load_cells
-from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, refuse
 from zarathustra.sdk.predictions.classes import could_be_class, match_classes
 from zarathustra.sdk.predictions.ids import IdIndex, has_columns, read_ids, read_texts, require_distinct
 from zarathustra.sdk.predictions.lookup import encode_lookup

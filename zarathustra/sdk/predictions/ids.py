@@ -12,12 +12,12 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.features import Rows
+from zarathustra.datasets.tables.arrow_types import convert_to_text, is_moment
+from zarathustra.datasets.tables.columns import parse_columns
+from zarathustra.datasets.tables.dates import DAY, is_date, require_dates
+from zarathustra.datasets.tables.table import Kind, RawTable, clean_text, find_column, fold_name, refuse
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text, is_moment
-from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.dates import DAY, is_date, require_dates
-from zarathustra.sdk.datasets.tables.table import Kind, RawTable, clean_text, find_column, fold_name, refuse
 
 _NUMBER: Final = re.compile(r"[-+]?[0-9]{1,40}(\.[0-9]{0,40})?(e[-+]?[0-9]{1,2})?", re.IGNORECASE)
 

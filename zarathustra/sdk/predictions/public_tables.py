@@ -9,10 +9,10 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.datasets.containers import TABLE_ENDINGS
-from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.sources import load_cells
-from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, fold_name, sample_row_mask
+from zarathustra.datasets.containers import TABLE_ENDINGS
+from zarathustra.datasets.features import Rows
+from zarathustra.datasets.sources import load_cells
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, fold_name, sample_row_mask
 from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, read_texts
 from zarathustra.sdk.predictions.solution import Solution
 

@@ -11,11 +11,11 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import Rows
+from zarathustra.datasets.sources import load_cells
+from zarathustra.datasets.tables.columns import parse_columns
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
 from zarathustra.formats.preprocessing import Array, Columns, is_present
-from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.sources import load_cells
-from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
 from zarathustra.sdk.predictions.ids import IdIndex, read_ids, read_texts
 
 USAGE: Final = "usage"  # the column's name on Kaggle

@@ -7,10 +7,10 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.categories import list_categories
+from zarathustra.datasets.tables.table import RawTable, refuse
 from zarathustra.formats.metrics import MEAN_ACCURACY, Metric, get_metric
 from zarathustra.formats.preprocessing import Array, PredictionFiles, Target, is_present, match_categories
-from zarathustra.sdk.datasets.categories import list_categories
-from zarathustra.sdk.datasets.tables.table import RawTable, refuse
 from zarathustra.sdk.predictions.classes import match_classes, parse_value
 from zarathustra.sdk.predictions.ids import parse_column
 from zarathustra.sdk.predictions.lookup import MAX_CLASSES

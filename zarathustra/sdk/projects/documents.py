@@ -13,11 +13,11 @@ from typing import Any, Final
 
 from zarathustra.core.config_files import tidy_json
 from zarathustra.core.errors import Invalid
+from zarathustra.files.user_files import read_text
 from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.sdk.files.user_files import read_text
 
 # Keys whose values are keywords, and the keywords that each allows.
 WORDS: Final[Mapping[str, tuple[str, ...]]] = MappingProxyType(

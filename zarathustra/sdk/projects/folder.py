@@ -10,6 +10,8 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.reasons import Reason
+from zarathustra.files.user_files import read_data_set, read_file, read_parameters, read_text, write_file
+from zarathustra.files.weights import fit_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
@@ -17,8 +19,6 @@ from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.open_architecture import is_open_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import SentencePreprocessing, find_attachments, parse_preprocessing
-from zarathustra.sdk.files.user_files import read_data_set, read_file, read_parameters, read_text, write_file
-from zarathustra.sdk.files.weights import fit_parameters
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.terms import parse_terms

@@ -16,6 +16,7 @@ from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
+from zarathustra.files.user_files import read_file
 from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain
 from zarathustra.formats.measures import Measure, describe_evaluator, describe_test_data
 from zarathustra.formats.metadata import parse_metadata
@@ -40,7 +41,6 @@ from zarathustra.sdk.evaluation.preflight import (
     run_competition_preflight,
     score_on_random_seeds,
 )
-from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.fees import check_gas

@@ -33,13 +33,13 @@ from zarathustra.core.types import (
     SubmissionIndex,
     Wei,
 )
+from zarathustra.files.user_files import read_file
+from zarathustra.files.weights import fit_submission
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment
-from zarathustra.sdk.files.user_files import read_file
-from zarathustra.sdk.files.weights import fit_submission
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.download import fetch_referenced_file

@@ -10,6 +10,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
+from zarathustra.files.arrays import decode_arrays
+from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
+from zarathustra.files.weights import encode_model
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
@@ -17,16 +20,13 @@ from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.preprocessing import PredictionFiles, find_prediction_files, parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python
-from zarathustra.sdk.files.arrays import decode_arrays
-from zarathustra.sdk.files.reading import WHOLE_MODELS, describe_content, read_file
-from zarathustra.sdk.files.weights import encode_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 
 if TYPE_CHECKING:  # the converters are imported lazily, because files of predictions need none
-    from zarathustra.sdk.converters.label_check import LabelCheck
+    from zarathustra.sdk.evaluation.label_check import LabelCheck
 
 TARGET: Final = "target"  # the tensor that `project init` writes
 SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
@@ -72,7 +72,7 @@ async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *
     content, usage = await _convert(reader, project_id, model, artefacts)
     if artefacts is None or not artefacts.data or find_prediction_files(artefacts.preprocessing):
         return CheckedModel(content, usage, None)
-    from zarathustra.sdk.converters.label_check import check_labels
+    from zarathustra.sdk.evaluation.label_check import check_labels
 
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
         artefacts = replace(artefacts, parameters=await _fetch_model_to_beat(reader, project_id, artefacts))
@@ -143,7 +143,7 @@ async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts:
 
 
 def _import_for_project(artefacts: Artefacts, architecture: OpenArchitecture, model: Any) -> bytes:
-    from zarathustra.sdk.converters import import_model
+    from zarathustra.converters import import_model
 
     rows: Any = None
     targets = None

@@ -16,8 +16,8 @@ from zarathustra.core.digests import Domain, entry_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Digest, ProjectId, SubmissionIndex
+from zarathustra.files.user_files import read_text
 from zarathustra.sdk.accounts.payments import prepare_payment
-from zarathustra.sdk.files.user_files import read_text
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.contributor import (
     REORGANISED_BLOCKS,

@@ -5,6 +5,7 @@ from dataclasses import replace
 from math import ceil, prod
 from typing import Any, Final
 
+from zarathustra.converters import describe_model, import_model
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Wei
 from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMATS, Input, parse_architecture
@@ -21,7 +22,6 @@ from zarathustra.formats.open_architecture import (
 )
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_2_OPS, OPEN_OPERATIONS
 from zarathustra.formats.preprocessing import Preprocessing
-from zarathustra.sdk.converters import describe_model, import_model
 from zarathustra.sdk.projects.defaults import choose_fee, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.terms import set_terms

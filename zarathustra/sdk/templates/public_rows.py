@@ -12,6 +12,9 @@ from safetensors.numpy import load, save
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, Micro
+from zarathustra.datasets.features import Features, format_count
+from zarathustra.datasets.sources import Table
+from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.measures import ONE
@@ -19,10 +22,7 @@ from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
 from zarathustra.formats.preprocessing import RawPreprocessing, SentencePreprocessing, encode_preprocessing
 from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
-from zarathustra.sdk.datasets.features import Features, format_count
-from zarathustra.sdk.datasets.sources import Table
 from zarathustra.sdk.evaluation.memorization import MAX_GAIN, measure_memorization
-from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document

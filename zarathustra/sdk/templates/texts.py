@@ -15,6 +15,9 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
+from zarathustra.datasets.data_file import DataFile
+from zarathustra.datasets.features import HEADER_BYTES
+from zarathustra.datasets.tokens import Corpus, load_tokens
 from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.architecture import BATCH_ELEMENTS, FLOAT32, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
@@ -24,9 +27,6 @@ from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TITLE, clean_text, link_preprocessing
 from zarathustra.formats.preprocessing import TEXT, Array, TextPreprocessing, apply_preprocessing, encode_preprocessing
 from zarathustra.sdk.baselines.bigrams import WIDTH, fit_frequencies
-from zarathustra.sdk.datasets.data_file import DataFile
-from zarathustra.sdk.datasets.features import HEADER_BYTES
-from zarathustra.sdk.datasets.tokens import Corpus, load_tokens
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document

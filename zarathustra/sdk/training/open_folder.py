@@ -6,14 +6,14 @@ from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.converters import import_model
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Seed
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.preprocessing import parse_preprocessing
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.converters.label_check import LabelledRows, check_labels, prepare_project
-from zarathustra.sdk.files.user_files import write_file
+from zarathustra.sdk.evaluation.label_check import LabelledRows, check_labels, prepare_project
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, CHAMPION, DATA, EVALUATOR, INITIAL, PREPROCESSING
 from zarathustra.starter_kit.scripts import MODEL

@@ -15,6 +15,7 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.causality import describe_lookahead
 from zarathustra.formats.legacy import describe_leak
@@ -26,7 +27,6 @@ from zarathustra.formats.preprocessing import find_attachments, find_prediction_
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.folder import (

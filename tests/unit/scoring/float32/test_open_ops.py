@@ -7,6 +7,8 @@ import pytest
 from onnxruntime import InferenceSession
 
 from tests.kit.onnx_models import build_project, list_inputs
+from zarathustra.converters.builder import declare_input, write_model
+from zarathustra.converters.shaping import lookup
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.ops.contents import validate_tensors
@@ -18,8 +20,6 @@ from zarathustra.scoring.float32.ops import Layer
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.onnx_export import ops as onnx_ops
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
-from zarathustra.sdk.converters.builder import declare_input, write_model
-from zarathustra.sdk.converters.shaping import lookup
 
 SPECIAL = [np.nan, np.inf, -np.inf, 0, 0.5, 1.5, 2.5, -2.5, 1, 3, 88, 89, -40, 1e-9, 1e30, -1e30]
 X = np.array([*SPECIAL, *np.linspace(-6, 6, 224)], np.float32).reshape(40, 2, 1, 3)

@@ -14,6 +14,7 @@ from sklearn.preprocessing import FunctionTransformer
 
 from tests.kit.table_competitions import TableCompetition, create
 from zarathustra.core.errors import Invalid
+from zarathustra.datasets.sources import load_fitted_rows, load_table
 from zarathustra.formats.preprocessing import (
     RawColumn,
     RawPreprocessing,
@@ -23,7 +24,6 @@ from zarathustra.formats.preprocessing import (
     join_dates,
     parse_preprocessing,
 )
-from zarathustra.sdk.datasets.sources import load_fitted_rows, load_table
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.starter_kit.table import write_table
 

@@ -18,6 +18,9 @@ from tests.kit.guides import run_export_example
 from tests.kit.media import write_stripes
 from tests.kit.onnx_models import predict
 from zarathustra import Invalid, load_predictor
+from zarathustra.converters import import_model
+from zarathustra.datasets import originals
+from zarathustra.datasets.images import ORIENTATION, PhotoSize, load_images
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.nodes import Input
@@ -27,9 +30,6 @@ from zarathustra.sdk.competitions import labels
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
 from zarathustra.sdk.competitions.drafts import IMAGE_SIDES, count_scorable_rows, describe_scoring
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.datasets import originals
-from zarathustra.sdk.datasets.images import ORIENTATION, PhotoSize, load_images
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 

@@ -22,6 +22,10 @@ from tests.kit.guides import run_export_example
 from tests.kit.media import FILLER, MOODS, build_reviews
 from zarathustra import Invalid, OpenFolder, load_predictor
 from zarathustra.cli.owner.predict import export
+from zarathustra.converters.encoders import find_labels, validate_encoder
+from zarathustra.datasets.sentences import fit_sentences
+from zarathustra.datasets.sources import load_table
+from zarathustra.datasets.text_columns import select_sentences
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output
 from zarathustra.formats.preprocessing import Target, encode_preprocessing, parse_preprocessing
@@ -29,10 +33,6 @@ from zarathustra.sdk.competitions.creation import Draft, Options, build_competit
 from zarathustra.sdk.competitions.drafts import count_scorable_rows, describe_scoring
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.competitions.sealing import Secrets
-from zarathustra.sdk.converters.encoders import find_labels, validate_encoder
-from zarathustra.sdk.datasets.sentences import fit_sentences
-from zarathustra.sdk.datasets.sources import load_table
-from zarathustra.sdk.datasets.text_columns import select_sentences
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 

@@ -11,12 +11,12 @@ import pytest
 from pyarrow import parquet
 
 from tests.kit.onnx_models import build_project
+from zarathustra.converters.arithmetic import fill_nan, total
+from zarathustra.converters.builder import declare_input, write_model
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.sdk.converters.arithmetic import fill_nan, total
-from zarathustra.sdk.converters.builder import declare_input, write_model
 from zarathustra.sdk.inference.predictor import Predictions, Predictor
 from zarathustra.sdk.inference.streaming import write_predictions
 

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 from tokenizers import Tokenizer, decoders, models, normalizers, pre_tokenizers
 
+from zarathustra.datasets.sentences import fit_sentences
 from zarathustra.formats.preprocessing import Target, apply_preprocessing
-from zarathustra.sdk.datasets.sentences import fit_sentences
 from zarathustra.sdk.inference.sentences import read_sentences
 from zarathustra.sdk.inference.tokenizer_export import export_tokenizer
 

@@ -1,0 +1,207 @@
+"""Loads data for training or prediction. A file's format is recognized by its content, not by its name."""
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import pyarrow as pa
+from numpy.typing import NDArray
+
+from zarathustra.datasets.containers import DAMAGE, identify_zip, read_unpacked
+from zarathustra.datasets.images import PhotoSize, load_image_table
+from zarathustra.datasets.tables import arrow_files
+from zarathustra.datasets.tables.cells import POINT
+from zarathustra.datasets.tables.columns import build_table, parse_columns
+from zarathustra.datasets.tables.csv_file import split_csv
+from zarathustra.datasets.tables.json_file import read_json
+from zarathustra.datasets.tables.table import Kind, RawTable, Request, Table, find_column, refuse
+from zarathustra.datasets.tables.workbooks import read_workbook
+from zarathustra.datasets.text_files import is_text_folder, load_text_table
+from zarathustra.files.user_files import describe_content
+from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
+
+__all__ = [
+    "Kind",
+    "Table",
+    "is_image_folder",
+    "is_parquet",
+    "load_cells",
+    "load_fitted_rows",
+    "load_rows",
+    "load_table",
+    "parse_content",
+    "parse_fitted_rows",
+]
+
+MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
+HEAD_BYTES: Final = 4_096  # from which the format is recognized
+_JSON: Final = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{\]]|[-0-9"][^\]\n]*,))')
+_NOT_A_TABLE: Final = re.compile(
+    rb"(?i)version https://git-lfs|%PDF|\x93NUMPY|\x80[\x02-\x05]|\s*<(!doctype|!--|\?xml|html|head|body|table\b)"
+)
+_BINARY: Final = re.compile(rb"[\x01-\x06\x0e-\x19]")
+
+
+def load_table(
+    path: Path | Any,
+    target: str | None,
+    *,
+    decimal: str | None = None,
+    dropped: Sequence[str] = (),
+    texts: Sequence[str] = (),
+    kept: Sequence[str] = (),
+    time: str | None = None,
+    photos: PhotoSize | None = None,
+) -> Table:
+    """Read a table, or a folder of images or text files, for training. Rows without a target are left out.
+
+    In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
+
+    The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
+    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. `time` names
+    a column that may hold Unix times, whatever its name. `photos` chooses the size of images.
+
+    Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
+    """
+    if isinstance(path, Path) and is_image_folder(path):
+        if dropped:
+            raise refuse("a folder of images or text files has no columns to drop", path=path)
+        return load_text_table(path) if is_text_folder(path) else load_image_table(path, photos)
+    if target is None:
+        raise refuse("name the column to predict with --target")
+    with _translate_read_errors(path):
+        raw = _read(path, Request([target, *texts, *kept], dropped))
+        return build_table(raw, target, decimal=decimal, texts=texts, time=time)
+
+
+def load_cells(
+    source: Any, needed: Sequence[str], *, only_needed: bool = False, max_bytes: int | None = None
+) -> RawTable:
+    """Read a table or a pandas Series without parsing its cells. It must have the `needed` columns. Raises Invalid."""
+    table = source.to_frame() if hasattr(type(source), "to_frame") else source
+    with _translate_read_errors(source):
+        return _read(table, Request(needed, is_training=not only_needed), max_bytes)
+
+
+def load_rows(
+    source: Any, kinds: Mapping[str, Kind], *, decimal: str = POINT, dates: Mapping[str, str] | None = None
+) -> dict[str, NDArray[Any]]:
+    """Read the columns named in `kinds` for prediction, in the form of `Table.columns`. Every row is kept, in order.
+
+    `source` is a path, a mapping of columns, a pandas DataFrame or an Arrow table. `decimal` and `dates` are those of
+    the training `Table`; they apply where the source is ambiguous. Raises Invalid if the source is unreadable, or a
+    column is missing or malformed.
+    """
+    with _translate_read_errors(source):
+        return dict(_parse_rows(partial(_read, source), kinds, decimal, dates or {}).columns)
+
+
+def _parse_rows(
+    read: Callable[[Request], RawTable], kinds: Mapping[str, Kind], decimal: str, dates: Mapping[str, str]
+) -> Table:
+    raw = read(Request(list(kinds), is_training=False))
+    names = {name: find_column(name, raw.cells.column_names) for name in kinds}
+    table = parse_columns(
+        raw,
+        {names[name]: kind for name, kind in kinds.items()},
+        default=decimal if raw.decimal in (None, decimal) else None,
+        orders={names[name]: order for name, order in dates.items() if name in names},
+    )
+    return replace(table, columns={name: table.columns[found] for name, found in names.items()})
+
+
+def load_fitted_rows(
+    source: Any, fitted: Tabular, others: Mapping[str, Kind] | None = None, *, decimal: str | None = None
+) -> dict[str, NDArray[Any]]:
+    """Read rows for prediction, parsing each input column with the type that it had in training.
+
+    `others` names additional columns to read, with their types.
+    """
+    with _translate_read_errors(source):
+        return dict(parse_fitted_rows(partial(_read, source), fitted, others, decimal=decimal).columns)
+
+
+def parse_fitted_rows(
+    read: Callable[[Request], RawTable],
+    fitted: Tabular,
+    others: Mapping[str, Kind] | None = None,
+    *,
+    decimal: str | None = None,
+) -> Table:
+    """Parse the cells that `read` returns, as `load_fitted_rows` does."""
+    kinds = {**(others or {}), **{column.name: _get_kind(column) for column in fitted.columns}}
+    dates = {
+        one.name: one.date_order for one in fitted.columns if not isinstance(one, CategoryColumn) and one.date_order
+    }
+    return _parse_rows(read, kinds, decimal or fitted.decimal or POINT, dates)
+
+
+def _get_kind(column: Column) -> Kind:
+    if isinstance(column, CategoryColumn) or list_labels(column):
+        return "number" if isinstance(column, RawColumn) and column.is_numeric else "text"
+    if column.date_order is None:
+        return "number"
+    # The `train.parquet` of a `preprocessing/2` holds dates as numbers.
+    return "days" if isinstance(column, RawColumn) and column.part is None else "date"
+
+
+def is_image_folder(path: Path) -> bool:
+    """Return whether a path is read as images or text files: any folder is, unless it holds Parquet files."""
+    return path.is_dir() and not arrow_files.list_parquet_parts(path)
+
+
+def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTable:
+    if isinstance(source, pa.Table):
+        return arrow_files.read_arrow(source, request)
+    if hasattr(source, "items"):
+        return arrow_files.read_mapping(source, request)
+    if not isinstance(source, Path | str):
+        raise refuse(f"expected a path, a mapping of columns or a DataFrame, but got {type(source).__name__}")
+    path = Path(source)
+    if is_image_folder(path):
+        raise refuse("the folder holds no Parquet files: name a table's file", path=path)
+    if is_parquet(path):
+        return arrow_files.read_parquet(path, request)
+    return parse_content(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
+
+
+def is_parquet(path: Path) -> bool:
+    """Return whether a table's path is a Parquet file, or a folder of them."""
+    if not path.is_file():
+        return path.is_dir()
+    with path.open("rb") as file:
+        return re.match(rb"PAR[1E][^ -~]", file.read(5)) is not None
+
+
+def parse_content(content: bytes, request: Request, path: Path) -> RawTable:
+    """Split the bytes of a table in any format into cells. `path` names it in errors."""
+    if re.match(rb"PAR1[^ -~]", content):
+        return arrow_files.read_parquet(content, request)
+    if content.startswith((b"ARROW1\0", b"FEA1\0", b"\xff\xff\xff\xff")):
+        return arrow_files.read_feather(content, request)
+    if content.startswith(b"PK\x03\x04") and identify_zip(content) == "npz":
+        return arrow_files.read_npz(content, request)
+    if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
+        return read_workbook(content, request)
+    is_wide = content.startswith((b"\xff\xfe", b"\xfe\xff", b"\0\0\xfe\xff"))  # UTF-16 or UTF-32
+    head = content[:HEAD_BYTES].replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xfe\xff")
+    if _JSON.match(head):
+        return read_json(content, request)
+    if _NOT_A_TABLE.match(head) or (not is_wide and len(_BINARY.findall(head)) * 100 > len(head)):
+        found = describe_content(content[:HEAD_BYTES])
+        found = "a binary file" if found.startswith("a text") else found
+        raise refuse(f"found {found}; expected a table: CSV, Parquet, Feather, JSON, Excel or npz", path=path)
+    return split_csv(content, request)
+
+
+@contextmanager
+def _translate_read_errors(source: Any) -> Iterator[None]:
+    try:
+        yield
+    except (*DAMAGE, UnicodeError) as error:
+        details = {"path": source} if isinstance(source, Path | str) else {}
+        raise refuse(f"cannot read the table: {str(error)[:200]}", **details) from error

@@ -1,0 +1,185 @@
+"""Splits rows into a training set, a leaderboard split and a hidden test set: at random, by group, or by time."""
+
+from dataclasses import dataclass, field, replace
+from itertools import pairwise
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import Rows
+from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_ROWS
+from zarathustra.formats.preprocessing import Array
+
+MAX_HIDDEN_ROWS: Final = 15_000  # only the default for callers of release 0.3.0; ours pass what operators can score
+MIN_TRAINING_ROWS: Final = 200
+FOLDS: Final = 5
+TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative
+ENOUGH_VALIDATION_ROWS: Final = 4_000
+LEADERBOARD_SHARE: Final = 0.1  # of all rows
+MIN_LEADERBOARD_ROWS: Final = 200  # with fewer, the order of the entries is mostly luck
+MAX_LEADERBOARD_ROWS: Final = 5_000
+MAX_LEADERBOARD_OUTPUTS: Final = 250_000  # rows × outputs, so that an entrant uploads at most 1 MB of predictions
+MIN_LEADERBOARD_GROUPS: Final = 8
+
+
+@dataclass(frozen=True)
+class Split:
+    """Row indices of the training set (`public`) and the test set (`hidden`).
+
+    `public` is ordered so that its last rows can serve as a validation set. `leaderboard` has the rows of the public
+    leaderboard, which are in neither set.
+    """
+
+    public: Rows
+    hidden: Rows
+    notes: dict[str, str] = field(default_factory=dict)
+    leaderboard: Rows = field(default_factory=lambda: np.empty(0, np.int64))
+
+
+def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS) -> int:
+    """Return the number of test rows for the holdout fraction `share`, at most `most`.
+
+    If the fraction gives fewer than MIN_ROWS, it is increased, but not beyond half of the rows. Raises
+    Invalid(BAD_DATA) if the test set would still be too small, or fewer than `spare` rows would remain for training.
+    """
+    if most < MIN_ROWS:
+        raise _bad_data_error(f"the rows are too large: only {most:,} fit into a test set, which needs {MIN_ROWS}")
+    if rows < MIN_ROWS + spare:
+        raise _bad_data_error(
+            f"the data has {rows:,} usable rows, but a hidden test set needs at least {MIN_ROWS + spare}"
+        )
+    hidden = min(most, max(round(share * rows), min(MIN_ROWS, rows // 2)))
+    if hidden < MIN_ROWS:
+        needed = -(-100 * MIN_ROWS // rows) / 100
+        raise _bad_data_error(
+            f"a test set needs {MIN_ROWS} of the {rows:,} rows: add rows, or use --holdout {needed:g}"
+        )
+    if rows - hidden < spare:
+        raise _bad_data_error(
+            f"--holdout {share:g} leaves {rows - hidden:,} rows for training, which needs at least {spare}"
+        )
+    return hidden
+
+
+def split_at_random(rows: Rows, classes: Array | None, count: int, *, seed: int = 0) -> Split:
+    """Split rows at random into a public training set and a hidden test set of `count` rows.
+
+    If `classes` gives each row's class, the split is stratified, and every class keeps rows in the training set.
+    """
+    order = np.random.default_rng(seed).permutation(len(rows))
+    is_hidden = np.arange(len(rows)) < count
+    if classes is not None:
+        labels = classes[order]
+        sizes = np.bincount(labels)
+        ranks = np.argsort(np.argsort(labels, kind="stable")) - (np.cumsum(sizes) - sizes)[labels]
+        is_hidden = np.argsort(np.argsort((ranks + 1) / sizes[labels], kind="stable")) < count
+    # The first rows of each class are hidden, so both parts must be shuffled again to be uniform.
+    shuffle = np.random.default_rng(seed + 1).permutation
+    return Split(shuffle(rows[order[~is_hidden]]), shuffle(rows[order[is_hidden]]))
+
+
+def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
+    """Split rows into training and test sets so that no group is in both. Each group's rows stay adjacent.
+
+    The test set gets up to `count` rows, or more if it would otherwise be below the minimum size. Scoring cuts the test
+    set into BLOCKS consecutive blocks and treats them as independent. So the test set needs at least BLOCKS groups, and
+    a group that is larger than two blocks stays in the training set.
+
+    Raises Invalid(BAD_DATA) if too few groups qualify.
+    """
+    _, numbers, sizes = np.unique(groups, return_inverse=True, return_counts=True)
+    order = np.random.default_rng(0).permutation(len(sizes))
+    largest = 2 * count // BLOCKS
+    eligible = order[sizes[order] <= largest]
+    totals = np.cumsum(sizes[eligible])
+    chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, MIN_ROWS) + 1)]
+    if len(chosen) < BLOCKS or sizes[chosen].sum() < MIN_ROWS:
+        raise _bad_data_error(
+            f"--group: the test set needs at least {BLOCKS} groups of at most {largest:,} rows, and {MIN_ROWS} rows in "
+            f"all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only {len(chosen):,} can be "
+            "hidden. Raise --holdout, or group by a finer column"
+        )
+    adjacent = np.argsort(np.argsort(order)[numbers], kind="stable")
+    is_hidden = np.isin(numbers[adjacent], chosen)
+    notes = {"groups": f"{len(chosen):,} of {len(sizes):,} are hidden"}
+    if len(eligible) < len(sizes):
+        notes["groups"] += f"; {len(sizes) - len(eligible):,} with more than {largest:,} rows are too large to hide"
+    return Split(rows[adjacent[~is_hidden]], rows[adjacent[is_hidden]], notes)
+
+
+def split_by_time(rows: Rows, times: Array, count: int, *, most: int) -> Split:
+    """Split rows by time: the latest rows, about `count` and at most `most`, become the test set, in time order.
+
+    Rows with the same time are never separated. Raises Invalid(BAD_DATA) if that makes such a split impossible.
+    """
+    order = np.argsort(times, kind="stable")
+    counts = len(rows) - np.append(0, _find_boundaries(times[order]))
+    allowed = counts[(counts >= MIN_ROWS) & (counts <= most) & ((counts < len(rows)) | (counts == count))]
+    if not len(allowed):
+        raise _bad_data_error(
+            f"--time: rows with the same time must stay together, and no cut hides {MIN_ROWS} to {most:,} of them. "
+            f"The column has {len(counts):,} distinct values: use a finer one"
+        )
+    cut = len(rows) - allowed[np.abs(allowed - count).argmin()]
+    return Split(rows[order[:cut]], rows[order[cut:]])
+
+
+def set_aside_leaderboard(
+    split: Split, *, outputs: int, classes: Array | None = None, groups: Array | None = None, times: Array | None = None
+) -> Split:
+    """Move training rows into the split of the public leaderboard, if there are enough. The test set stays the same.
+
+    The rows are whole `groups`, or the latest by `times`, or else a random sample that is stratified by `classes`.
+    Each of these has one value for each row of `split.public`. `outputs` is the number of a model's outputs per row.
+    """
+    rows = split.public
+    share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
+    count = min(share, MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs, len(split.hidden), len(rows) // 4)
+    if count < MIN_LEADERBOARD_ROWS:
+        return split
+    if groups is None and times is None:
+        sample = split_at_random(rows, classes, count)
+        return replace(split, public=sample.public, leaderboard=sample.hidden)
+    if groups is not None:
+        is_chosen = _choose_small_groups(groups, count)
+    elif times is not None:
+        cuts = np.append(_find_boundaries(times), len(rows))
+        is_chosen = np.arange(len(rows)) >= cuts[np.searchsorted(cuts, len(rows) - count)]
+    if is_chosen.sum() < MIN_LEADERBOARD_ROWS:
+        return split
+    return replace(split, public=rows[~is_chosen], leaderboard=rows[is_chosen])
+
+
+def _choose_small_groups(groups: Array, count: int) -> Array:
+    """Return a mask of up to `count` rows from the first groups that are too small to dominate a score."""
+    sizes = np.diff([0, *_find_boundaries(groups), len(groups)])
+    is_small = sizes <= count // MIN_LEADERBOARD_GROUPS
+    return np.repeat(is_small & (np.cumsum(sizes * is_small) <= count), sizes)
+
+
+def list_folds(rows: int, keys: Array | None = None, *, is_by_time: bool = False) -> list[tuple[Rows, Rows]]:
+    """Return cross-validation folds as (training, validation) indices, last fold first, until enough rows are covered.
+
+    `keys` are the rows' groups or times; rows with the same key stay in one fold. With `is_by_time`, each fold is
+    trained on earlier rows only.
+    """
+    cuts = np.arange(1, FOLDS) * rows // FOLDS
+    if keys is not None and len(boundaries := _find_boundaries(keys)):
+        cuts = np.unique([boundaries[np.abs(boundaries - cut).argmin()] for cut in cuts])
+    everything, folds = np.arange(rows), []
+    for start, stop in reversed(list(pairwise([0, *cuts.tolist(), rows]))):
+        training = everything[:start] if is_by_time else np.append(everything[stop:], everything[:start])
+        if not len(training) or rows - stop >= ENOUGH_VALIDATION_ROWS:
+            break
+        folds.append((training, everything[start:stop]))
+    return folds[:TIME_FOLDS] if is_by_time else folds
+
+
+def _find_boundaries(keys: Array) -> Rows:
+    return np.flatnonzero(keys[1:] != keys[:-1]) + 1
+
+
+def _bad_data_error(why: str) -> Invalid:
+    return Invalid(Reason.BAD_DATA, why)

@@ -1,0 +1,65 @@
+"""Reads Excel and OpenDocument workbooks with python-calamine."""
+
+from collections.abc import Sequence
+from io import BytesIO
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+
+from zarathustra.datasets.tables.arrow_types import build_column, format_value
+from zarathustra.datasets.tables.layout import (
+    HEAD_ROWS,
+    Row,
+    count_matching_columns,
+    find_header,
+    parse_header,
+    select_data,
+)
+from zarathustra.datasets.tables.table import RawTable, Request, clean_text, import_optional, refuse
+
+Rows = Sequence[tuple[int, list[Any]]]  # row numbers and typed values
+
+
+def read_workbook(content: bytes, request: Request) -> RawTable:
+    """Read the first visible sheet that has the needed columns. Raises Invalid(BAD_DATA)."""
+    sheets = _read_sheets(content)
+    if not sheets:
+        raise refuse("the workbook has no visible sheet with data")
+    heads = {name: _format_head(rows) for name, rows in sheets.items()}
+    starts = {name: find_header(head, request.needed) for name, head in heads.items()}
+    chosen = max(sheets, key=lambda name: count_matching_columns(heads[name][starts[name]][1], request.needed))
+    start = starts[chosen]
+    names = parse_header(heads[chosen][start], request.needed)
+    rows = sheets[chosen][start + 1 :]
+    if not rows:
+        raise refuse("the table has no rows below the names of its columns", sheet=chosen)
+    notes = {"above the names": f"{start} rows left out"} if start else {}
+    if others := [repr(name) for name in sheets if name != chosen]:
+        notes["sheet"] = f"{chosen!r} was read; left out: {', '.join(others)}"
+    if not request.is_training:  # an empty row between others is a row of missing values
+        known = dict(rows)
+        rows = [(line, known.get(line, [""] * len(names))) for line in range(rows[0][0], rows[-1][0] + 1)]
+    columns = [build_column(name, [values[position] for _, values in rows]) for position, name in enumerate(names)]
+    return select_data(RawTable(pa.table(columns, names=names), np.array([line for line, _ in rows]), notes), request)
+
+
+def _read_sheets(content: bytes) -> dict[str, Rows]:
+    """Return the rows that are not empty, for each visible sheet that has some."""
+    calamine = import_optional("python_calamine", "Excel and OpenDocument workbooks")
+    sheets: dict[str, Rows] = {}
+    try:
+        workbook = calamine.CalamineWorkbook.from_filelike(BytesIO(content))
+        for about in workbook.sheets_metadata:
+            if about.visible == calamine.SheetVisibleEnum.Visible and about.typ == calamine.SheetTypeEnum.WorkSheet:
+                sheet = workbook.get_sheet_by_name(about.name)
+                rows = enumerate(sheet.to_python(), start=(sheet.start or (0, 0))[0] + 1)
+                sheets[about.name] = [(line, values) for line, values in rows if any(one != "" for one in values)]
+    except calamine.CalamineError as error:
+        why = "the file is not a readable Excel or OpenDocument workbook: remove its password, or save it as CSV"
+        raise refuse(why, cause=str(error)[:100]) from error
+    return {name: rows for name, rows in sheets.items() if rows}
+
+
+def _format_head(rows: Rows) -> list[Row]:
+    return [(line, [clean_text(format_value(value)) for value in values]) for line, values in rows[:HEAD_ROWS]]

@@ -1,5 +1,0 @@
-"""Converts models of other libraries into the model files of open-architecture projects."""
-
-from zarathustra.sdk.converters.conversion import Signature, describe_model, import_model
-
-__all__ = ["Signature", "describe_model", "import_model"]

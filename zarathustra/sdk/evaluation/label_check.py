@@ -1,0 +1,272 @@
+"""The label check: scores a converted model on the training rows, and stops one that was probably misread.
+
+The self-check applies the converter's reading of classes and inputs to both models, so it cannot see a wrong reading.
+The labels can. Such a model is no better than a constant, or much better if its outputs are read in another way.
+"""
+
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from zarathustra.converters.builder import Array
+from zarathustra.converters.codes import PANDAS_MISSING
+from zarathustra.converters.columns import USE_A_PIPELINE
+from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
+from zarathustra.core.errors import Invalid, escape
+from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro
+from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
+from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.formats.measures import Measure, describe_evaluator, format_number
+from zarathustra.formats.model_file import measure_usage, read_model
+from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_open_architecture
+from zarathustra.formats.preprocessing import Preprocessing, RawPreprocessing, list_targets, parse_preprocessing
+from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.holdout import score_rows
+from zarathustra.sdk.projects.definition import Artefacts
+
+ROWS: Final = (1_024, 50_000)  # a model that is expensive to run is scored on fewer rows
+MAX_WORK: Final = 10**11  # a few seconds
+QUANTILES: Final = (0, 0.01, 0.03, *np.arange(1, 10) / 10)  # the best constant for MAPE can be among the smallest
+MIN_SHARE: Final = 0.05  # of the distance to a perfect score, which another reading must close beyond chance
+TRANSFORMED_SHARE: Final = 0.5  # a mere stretch of an underfitted model's values closes less
+OVERRIDE: Final = "To go on all the same, pass --force, or `force=True` in Python"
+UNDO: Final = "Fit it inside a TransformedTargetRegressor, which turns its predictions back"
+INVERSES: Final[Mapping[str, Callable[[Array], Array]]] = {
+    "log1p": np.expm1,
+    "the logarithm": np.exp,
+    "the decimal logarithm": lambda x: 10**x,
+    "the square root": np.square,
+}
+
+
+@dataclass(frozen=True)
+class LabelCheck:
+    """The scores of a model, the model to beat and the best constant on the same training rows.
+
+    `problem` says why the model is probably not what its author meant, and is empty if it passes.
+    """
+
+    measure: Measure
+    rows: int
+    score: Micro
+    baseline_score: Micro | None
+    constant_score: Micro
+    problem: str
+
+    def describe(self) -> str:
+        """Return the scores in one line, in the metric's unit."""
+        rival = "champion" if self.measure.test_rows is None else "baseline"
+        scores = {rival: self.baseline_score, "constant": self.constant_score}
+        others = (
+            f"{name} {format_number(self.measure.to_value(one))}" for name, one in scores.items() if one is not None
+        )
+        return f"{self.measure.format_score(self.score)} on {self.rows:,} training rows ({', '.join(others)})"
+
+    def report(self, *, force: bool) -> None:
+        """Print the scores on standard error. Raises Invalid(BAD_SCORE) for a problem, unless `force` is set."""
+        if not force:
+            self.require()
+        sys.stderr.write(f"{self.describe()}\n" + (f"warning: {escape(self.problem)}\n" if self.problem else ""))
+
+    def require(self) -> None:
+        """Raise Invalid(BAD_SCORE) if the model has a problem."""
+        if self.problem:
+            raise Invalid(Reason.BAD_SCORE, f"{self.problem}. It has {self.describe()}. {OVERRIDE}")
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A model's outputs as they would be if it had been misread for this `cause`."""
+
+    outputs: Array
+    cause: str
+    min_share: float = MIN_SHARE
+
+
+@dataclass(frozen=True)
+class LabelledRows:
+    """Rows of a project with one output, on which models are scored as operators score them."""
+
+    architecture: OpenArchitecture
+    evaluator: Evaluator
+    samples: Samples
+    targets: Array
+
+    def select(self, rows: slice | Array) -> "LabelledRows":
+        samples = {name: values[rows] for name, values in self.samples.items()}
+        return LabelledRows(self.architecture, self.evaluator, samples, self.targets[rows])
+
+    def predict(self, model: bytes, changes: Samples | None = None) -> Array:
+        (outputs,) = (
+            build_graph(*read_model(self.architecture, model)).run({**self.samples, **(changes or {})}).values()
+        )
+        return outputs
+
+    def score(self, outputs: Array) -> Micro:
+        return score_rows(self.evaluator.goals[0], outputs, self.targets, self.evaluator.compute_weights(self.samples))
+
+
+def prepare_project(artefacts: Artefacts) -> tuple[OpenArchitecture, Evaluator]:
+    """Parse an open architecture, and its JSON evaluator with the training rows. Raises Invalid."""
+    architecture = parse_open_architecture(artefacts.architecture)
+    rounds = BLOCKS if find_holdout(artefacts.evaluator) else MIN_ROUNDS
+    return architecture, prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+
+
+def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
+    """Score a converted model on a project's training rows, beside `artefacts.parameters` if that is not empty.
+
+    Returns None unless the project has an open architecture with one output, and rows on which its metric is defined.
+    Raises Invalid if the model is not valid.
+    """
+    if (rows := _load_rows(artefacts)) is None:
+        return None
+    count = int(np.clip(MAX_WORK // max(measure_usage(rows.architecture, model).work, 1), *ROWS))
+    if count < len(rows.targets):
+        rows = rows.select(np.sort(np.random.default_rng(0).permutation(len(rows.targets))[:count]))
+    outputs, baseline = rows.predict(model), None
+    try:
+        score, constant = rows.score(outputs), max(map(rows.score, _list_constants(rows, outputs.shape)))
+    except Invalid:
+        return None
+    with suppress(Invalid):  # the owner's file must not keep anybody from entering
+        baseline = rows.score(rows.predict(artefacts.parameters))
+    measure = describe_evaluator(artefacts.evaluator, artefacts.preprocessing, artefacts.architecture)
+    preprocessing = parse_preprocessing(artefacts.preprocessing) if artefacts.preprocessing else None
+    is_useless = score <= constant or not np.ptp(outputs, axis=0).any()
+    with np.errstate(all="ignore"):
+        readings = list(_list_readings(rows, model, outputs, preprocessing))
+    problem = _find_problem(rows, measure, readings, score, constant if is_useless else None)
+    return LabelCheck(measure, len(outputs), score, baseline, constant, problem)
+
+
+def _load_rows(artefacts: Artefacts) -> LabelledRows | None:
+    if not artefacts.data or not is_open_architecture(artefacts.architecture) or is_python(artefacts.evaluator):
+        return None
+    with suppress(Invalid):
+        architecture, evaluator = prepare_project(artefacts)
+        is_simple = len(evaluator.goals) == 1 and not evaluator.goals[0].definition.is_language_model
+        if is_simple and evaluator.data is not None and not evaluator.generators:
+            samples = dict(evaluator.data.tensors)
+            return LabelledRows(architecture, evaluator, samples, evaluator.compute_targets(samples)[0])
+    return None
+
+
+def _find_problem(
+    rows: LabelledRows, measure: Measure, readings: Sequence[Reading], score: Micro, constant: Micro | None
+) -> str:
+    """Explain what is wrong with a model. `constant` is the constant's score if the model does not beat it."""
+    distance, chance = (measure.best or 0) - score, 2 / len(rows.targets) ** 0.5
+    if constant is None:
+        needed = [score + (one.min_share + chance) * distance for one in readings]
+    else:  # any reading that clearly beats the constant explains the failure
+        needed = [constant + chance * ((measure.best or 0) - constant) / 2] * len(readings)
+    scored = [(rows.score(one.outputs), one.cause) for one in readings]
+    if better := [pair for pair, least in zip(scored, needed, strict=True) if pair[0] > least]:
+        found, cause = max(better, key=lambda pair: pair[0])
+        return f"the model would reach {measure.format_score(found)} if {cause}"
+    if constant is None:
+        return ""
+    advice = (
+        f"If you changed columns before `fit`, {USE_A_PIPELINE}. A changed target needs a TransformedTargetRegressor"
+    )
+    return f"the model is no better than a constant, even on the training rows. {advice}"
+
+
+def _list_constants(rows: LabelledRows, shape: tuple[int, ...]) -> Iterator[Array]:
+    """Yield constant outputs, of which one is the best or nearly so for each metric."""
+    goal, targets, weights = rows.evaluator.goals[0], rows.targets, rows.evaluator.compute_weights(rows.samples)
+    if goal.definition.is_regression:
+        means = [np.average(one, axis=0, weights=weights) for one in (targets, np.log1p(targets.clip(0)))]
+        found = [means[0], np.expm1(means[1]), *np.quantile(targets, QUANTILES, axis=0)]
+    elif shape[1] == 1 or goal.target_count > 1:  # one logit for each target
+        share = np.average(targets, axis=0, weights=weights).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
+        found = [np.log(share / (1 - share)), np.ones(1), -np.ones(1)]
+    else:
+        counts = np.bincount(_list_classes(targets), weights, shape[1])
+        found = [np.log(counts.clip(MIN_PROBABILITY)), *(np.eye(2) if shape[1] == 2 else ())]
+    return (np.broadcast_to(one, shape) for one in found)
+
+
+def _list_classes(targets: Array) -> Array:
+    return np.asarray(targets[:, 0] if targets.shape[1] == 1 else targets.argmax(axis=1), np.int64)
+
+
+def _list_readings(
+    rows: LabelledRows, model: bytes, outputs: Array, preprocessing: Preprocessing | None
+) -> Iterator[Reading]:
+    goal = rows.evaluator.goals[0]
+    if goal.definition.is_regression:
+        yield from _read_as_transformed(outputs, rows.targets)
+    elif outputs.min() >= 0 and outputs.max() <= 1:
+        is_implied = ~outputs.any(axis=0) & (outputs.shape[1] == 2)  # a single output became the logits 0 and x
+        clipped = np.where(is_implied, 1 - outputs[:, ::-1], outputs).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
+        logits = np.log(clipped / (1 - clipped) if outputs.shape[1] == goal.target_count else clipped)
+        fix = "Return logits, or end the model in a sigmoid or softmax"
+        yield Reading(logits, f"its outputs were probabilities, but they are taken for logits. {fix}")
+    if goal.target_count > 1:
+        yield from _read_in_another_order(outputs, rows.targets, preprocessing)
+    elif goal.definition.is_classification:
+        yield from _read_as_other_classes(outputs, rows.targets, preprocessing)
+    if isinstance(preprocessing, RawPreprocessing):
+        yield from _read_with_missing_codes(rows, model, preprocessing)
+
+
+def _read_as_transformed(outputs: Array, targets: Array) -> Iterator[Reading]:
+    for name, inverse in INVERSES.items():
+        values = inverse(outputs).clip(-1e30, 1e30)
+        yield Reading(values, f"its outputs were {name} of the target. {UNDO}", TRANSFORMED_SHARE)
+    values = outputs * targets.std(axis=0) + targets.mean(axis=0)
+    yield Reading(values, f"its outputs were the standardized target. {UNDO}", min_share=1)
+
+
+def _read_as_other_classes(outputs: Array, targets: Array, preprocessing: Preprocessing | None) -> Iterator[Reading]:
+    probabilities, classes = compute_probabilities(outputs, are_logits=True), _list_classes(targets)
+    count = probabilities.shape[1]
+    names = getattr(getattr(preprocessing, "target", None), "classes", ())
+    names = [repr(name) for name in (names if len(names) == count else range(count))]
+    fix = f"Fit it on the class names, or on their codes (`.cat.codes`), which follow the order {', '.join(names[:12])}"
+    if count == 2:
+        swapped = outputs[:, ::-1] if outputs.shape[1] == 2 else -outputs
+        yield Reading(swapped, f"the classes {names[0]} and {names[1]} were swapped. {fix}")
+        return
+    confusion = np.zeros((count, count))
+    np.add.at(confusion, classes, probabilities)
+    order = _assign(confusion / np.sqrt(np.outer(confusion.sum(axis=1), confusion.sum(axis=0)).clip(1e-9)))
+    if moved := [f"{names[column]} meant {names[code]}" for code, column in enumerate(order) if column != code]:
+        yield Reading(outputs[:, order], f"its {', '.join(moved[:4])}{' and so on' * (len(moved) > 4)}. {fix}")
+
+
+def _read_in_another_order(outputs: Array, targets: Array, preprocessing: Preprocessing | None) -> Iterator[Reading]:
+    order = _assign(np.nan_to_num(np.corrcoef(targets.T, outputs.T)[: targets.shape[1], targets.shape[1] :]))
+    names = (
+        f", {', '.join(map(repr, list_targets(preprocessing)))}" if isinstance(preprocessing, RawPreprocessing) else ""
+    )
+    yield Reading(outputs[:, order], f"its outputs were in another order. Fit it on the targets in their order{names}")
+
+
+def _assign(fit: Array) -> list[int]:
+    """Return a different column for each row of a square matrix, taking the largest remaining entry first."""
+    order: dict[int, int] = {}
+    taken: set[int] = set()
+    for row, column in zip(*np.unravel_index(np.argsort(-fit, axis=None, kind="stable"), fit.shape), strict=True):
+        if row not in order and column not in taken:
+            order[int(row)] = int(column)
+            taken.add(int(column))
+    return [order[row] for row in range(len(fit))]
+
+
+def _read_with_missing_codes(rows: LabelledRows, model: bytes, table: RawPreprocessing) -> Iterator[Reading]:
+    name = rows.architecture.inputs[0].id
+    x, is_category = rows.samples[name], [bool(column.categories) for column in table.columns]
+    if x.shape[1:] == (len(is_category),) and (is_gap := np.isnan(x) & is_category).any():
+        cause = f"a missing category were -1, but it gets NaN. Fit it on the categories themselves, or {USE_A_PIPELINE}"
+        yield Reading(rows.predict(model, {name: np.where(is_gap, np.float32(PANDAS_MISSING), x)}), cause)

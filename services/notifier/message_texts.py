@@ -24,7 +24,7 @@ RESUME: Final = "`zarathustra submission resume --wait`"
 RELEASE: Final = "`zarathustra project release-test-set {project_id}`"
 
 EXTENSION_DUE: Final = (
-    "If that task expires too, the model is public and loses its place in the queue. Contributor: since contracts"
+    "If that task expires too, the entry is public and loses its place in the queue. Contributor: since contracts"
     f" 0.3.0 you can prepay a further task for one fee. If you have not, run {RESUME} now."
 )
 
@@ -236,8 +236,8 @@ def _explain_claim(fact: events.ClaimEnded, token: Token | None) -> str:
     causes = {
         Outcome.IMPROVED: "its verdict was overturned in a dispute",
         Outcome.NOT_IMPROVED: "the operators did not confirm the claimed gain",
-        Outcome.UNREVEALED: "its model was not entered and revealed in time",
-        Outcome.UNAVAILABLE: "the operators could not download its model",
+        Outcome.UNREVEALED: "its entry was not revealed in time",
+        Outcome.UNAVAILABLE: "the operators could not download its entry",
         Outcome.EXPIRED: "the operators gave no verdict in time",
     }
     cause = causes.get(fact.outcome, f"its outcome is {fact.outcome.name}")

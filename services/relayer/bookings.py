@@ -74,7 +74,7 @@ class Bookings:
         else:
             has_time = self._has_time_for_late(snapshot, model)
         if not has_time:
-            raise decline("the relayer's evaluator has no time left to score this model before claims close")
+            raise decline("the relayer's evaluator has no time left to score this entry before claims close")
 
     def _has_time_for_late(self, snapshot: Snapshot, model: Model) -> bool:
         query = f"SELECT project, sum(seconds) FROM models WHERE project IN running AND NOT is_early AND {UNSCORED}"  # noqa: S608

@@ -84,7 +84,7 @@ class Duties:
         claim = snapshot.claims[snapshot.competition.best]
         model = self._models.find(snapshot.project_id, claim.author, claim.commitment)
         if model is None or not (model.file and model.cid):
-            raise Retry(Reason.UNAVAILABLE, "the model of a bonded claim is missing")
+            raise Retry(Reason.UNAVAILABLE, "the entry of a bonded claim is missing")
         return model
 
     async def _reveal(self, snapshot: Snapshot) -> None:

@@ -54,7 +54,7 @@ class Intake:
         self._bookings = bookings
         self._registrations = registrations
         self._quota = DailyQuota(
-            context.settings.entries_per_client, f"models of {QUOTA_BYTES >> 20} MiB and {QUOTA_SECONDS} seconds"
+            context.settings.entries_per_client, f"entries of {QUOTA_BYTES >> 20} MiB and {QUOTA_SECONDS} seconds"
         )
 
     async def accept(self, snapshot: Snapshot, request: ClaimRequest, receive: ReceiveModel, client: str) -> Entry:
@@ -83,7 +83,7 @@ class Intake:
         )
         require_signer(account, digest, request.signature)
         if not 0 <= request.work < 1 << 63:
-            raise Invalid(Reason.OUT_OF_RANGE, "work must be the model's work per sample, or 0")
+            raise Invalid(Reason.OUT_OF_RANGE, "work must be the entry's work per sample, or 0")
         model = replace(self._build(snapshot, request, commitment, request.claim_signature, client), work=request.work)
         model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
         if self._update_known(model):
@@ -98,7 +98,7 @@ class Intake:
             if (await asyncio.to_thread(sha256, content)).digest() != file_hash:
                 raise Invalid(Reason.BAD_SIGNATURE, "the file's SHA-256 is not the signed file_hash")
             if len(content) <= OVERHEAD_BYTES:
-                raise Invalid(Reason.BAD_DATA, "the file is too short to be an encrypted model")
+                raise Invalid(Reason.BAD_DATA, "the file is too short to be an encrypted entry")
             return await self._store(snapshot, model, content, client)
 
     def _build(

@@ -13,10 +13,10 @@ NO_CID: Final = Cid("")
 QUIET_ATTEMPTS: Final = 2  # at scoring, after which an author is told to look elsewhere too
 
 # These problems are stored, and recognized by their text.
-REPLACED: Final = "the relayer has replaced this model with a later one"
+REPLACED: Final = "the relayer has replaced this entry with a later one"
 NOT_CHOSEN: Final = "this entry is not one of those that count"
 WRONG_KEY: Final = "the released test set does not contain the key that decrypts the entry"
-UNREADABLE: Final = "the encrypted file does not contain the registered model"
+UNREADABLE: Final = "the encrypted file does not contain the registered entry"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -43,7 +43,7 @@ class Payments:
         if request.entrants > self._settings.entries_per_competition:
             return f"the relayer serves at most {self._settings.entries_per_competition:,} entrants in a competition"
         if needs.stored_bytes > (room := self._database.measure_room(None)):
-            return f"the relayer has room for the models of {room * request.entrants // needs.stored_bytes:,} entrants"
+            return f"the relayer has room for the entries of {room * request.entrants // needs.stored_bytes:,} entrants"
         if needs.scoring_seconds > (limit := self._bookings.compute_limit(None)):
             return f"the relayer has time to score {limit * request.entrants // needs.scoring_seconds:,} entrants"
         if request.prize and not self._terms.count_bonds(request.token, request.prize, request.bond):

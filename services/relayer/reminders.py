@@ -91,7 +91,7 @@ class Reminders:
         for model in self._models.select(snapshot.project_id, "(problem != '' OR obstacle != '' OR gain < min_gain)"):
             entry = describe_model(snapshot, model, self._context.wallet.address)
             if entry.needs_model:
-                kind, news, purpose = "ModelNeeded", "send your model again", "send it again, which is free"
+                kind, news, purpose = "ModelNeeded", "send your entry again", "send it again, which is free"
             else:
                 kind, news, purpose = "ClaimDeclined", "a problem with your entry", "see your other options"
             if entry.state is EntryState.DECLINED and model.account in waiting[kind]:

@@ -176,9 +176,9 @@ class Scorer:
                 parsed = parse_any_architecture(architecture)
                 await asyncio.to_thread(validate_submission, parsed, content)
             except Invalid as error:  # its message may quote the owner's files, and would end up in an e-mail
-                raise Invalid(error.reason, f"the model does not fit the project: {error.reason.short}") from error
+                raise Invalid(error.reason, f"the entry does not fit the project: {error.reason.short}") from error
             if model.work and model.work < await asyncio.to_thread(measure_work, parsed, content):
-                raise Invalid(Reason.TOO_EXPENSIVE, "the model needs more work than its author declared")
+                raise Invalid(Reason.TOO_EXPENSIVE, "the entry needs more work than its author declared")
             self._models.update(model, cid=cid, salt=salt)
         return content
 
@@ -189,12 +189,12 @@ class Scorer:
             async with asyncio.timeout(seconds):
                 result = await self._evaluate(request)
         except TimeoutError as error:
-            raise Retry(Reason.TIMEOUT, f"the model took more than {seconds:g} seconds to score") from error
+            raise Retry(Reason.TIMEOUT, f"the entry took more than {seconds:g} seconds to score") from error
         except (Invalid, Retry) as error:
             raise Retry(error.reason, f"the relayer's evaluator failed: {error.reason.short}") from error
         if result.code is not Code.VALID:
             failure = Invalid if result.code is Code.INVALID and result.reason not in MACHINE_REASONS else Retry
-            raise failure(Reason.BAD_SCORE, f"the model cannot be scored: {result.reason and result.reason.code}")
+            raise failure(Reason.BAD_SCORE, f"the entry cannot be scored: {result.reason and result.reason.code}")
         return compute_scores(result)
 
     async def _require_agreement(self, snapshot: Snapshot, scores: Scores) -> None:

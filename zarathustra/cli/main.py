@@ -35,7 +35,7 @@ PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
         "project": ("owner.project", "Create, publish, download and manage projects and competitions."),
         "reason": ("reader.reason", "Explain a reason code from a log, a metric, a dead letter or a report."),
         "run": ("start", "Run one of an operator's services."),
-        "submission": ("contributor.submission", "Test and submit models, and track their results."),
+        "submission": ("contributor.submission", "Test and submit entries, and track their results."),
         "topics": ("operator.topics", "Create the missing Kafka topics."),
         "verify": (
             "reader.verify",

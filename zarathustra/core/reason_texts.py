@@ -28,7 +28,7 @@ SUMMARIES: Final[Mapping[str, str]] = {
     "incomplete_request": "incomplete request",
     "not_found": "not found",
     "too_many_requests": "rate limit exceeded",
-    "no_drop_box": "nowhere to upload the model",
+    "no_drop_box": "nowhere to upload the entry",
     "drop_box_failed": "upload failed",
     "file_exists": "file already exists",
     "not_active": "operator not active",
@@ -46,11 +46,11 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "not_finite": "A weight or an output is not a finite number.",
     "out_of_range": "A weight or a score is outside its allowed range.",
     "bad_evaluator": "The evaluator is malformed, or does not fit the project's architecture or data.",
-    "bad_data": "The project's data set or base model is malformed, or does not match its declaration.",
+    "bad_data": "The project's data set or another of its files is malformed, or does not match its declaration.",
     "unstable": "The score depends on rounding, so different machines would disagree.",
-    "timeout": "This machine did not finish the evaluation in time. This is not a verdict on the model.",
-    "memory": "This machine has too little memory for the evaluation. This is not a verdict on the model.",
-    "crash": "The worker process died during the evaluation, or the model did not respond.",
+    "timeout": "This machine did not finish the evaluation in time. This is not a verdict on the entry.",
+    "memory": "This machine has too little memory for the evaluation. This is not a verdict on the entry.",
+    "crash": "The worker process died during the evaluation, or stopped responding.",
     "evaluator_busy": "The evaluator service's queue is full. The job will be retried.",
     "evaluator_unreachable": "The evaluator service does not respond.",
     "no_torch": "This needs PyTorch. In a clone of Zarathustra's repository, run `pip install '.[evaluation]'`.",
@@ -77,7 +77,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "still_running": "The wait timed out, but nothing is lost. Keep watching with `zarathustra submission watch` or "
     "`project watch`.",
     "wrong_verdict": "This machine's result differs from the one that the operators certified. Anyone can dispute a "
-    "verdict that promoted a model until its reward is released.",
+    "verdict that promoted an entry until its reward is released.",
     "rpc_unreachable": "No configured RPC endpoint responds.",
     "rpc_error": "The RPC endpoint rejected the request.",
     "rpc_timeout": "The RPC endpoint did not respond before the request timed out.",
@@ -121,7 +121,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "drop_box_failed": "The operators' gateways or the upload service rejected the file or did not respond. If you "
     "paid the bond, run `zarathustra submission resume` before the reveal deadline. Otherwise, run the same "
     "command later.",
-    "pinning_failed": "The pinning service rejected the request, did not respond, or could not copy the model from "
+    "pinning_failed": "The pinning service rejected the request, did not respond, or could not copy the entry from "
     "your IPFS node. Run `zarathustra submission resume` before the reveal deadline. Unset ZARATHUSTRA_PINNING_URL to "
     "continue without a copy.",
     "unreadable": "The file is missing, is not a regular file, or is not readable. See the message.",

@@ -13,7 +13,7 @@ STEPS: Final = 4  # between the smallest prize and the whole prize
 SHOWN_DIGITS: Final = 4  # of a computed amount, which would otherwise have up to 18 decimals
 ANY_GAIN: Final = Micro(1)  # the smallest minimum gain that the contracts allow
 OWN_ENTRY: Final = (
-    "The owner knows the test set, and could win with an entry of its own. It would get nobody's model that way."
+    "The owner knows the test set, and could win with an entry of its own. It would get nobody's work that way."
 )
 
 
@@ -87,7 +87,7 @@ class Prize:
         if not self.total:
             return f"There is no prize: entries are ranked by their {self.measure.name} on the hidden test set."
         payouts, total = self.list_payouts(), self.format_amount(self.total)
-        winner = f"The best {'entry' if self.measure.is_predictions else 'model'} that beats the baseline"
+        winner = "The best entry that beats the baseline"
         if self.min_gain > ANY_GAIN:
             winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"
         if not self.measure.is_plain_gain:
@@ -117,7 +117,7 @@ class Prize:
         if whole.score is None or self.baseline is None:
             kind = "gain" if measure.is_plain_gain else "proven gain"
             is_impossible = measure.is_plain_gain and self.baseline is not None
-            remark = ", which even a perfect model does not reach" if is_impossible else ""
+            remark = ", which even a perfect entry does not reach" if is_impossible else ""
             return f"for a {kind} of {self.format_gain(whole.gain)} in {measure.name}{remark}"
         goal = f"if its {measure.name} reaches {self.format_score(whole.score)}"
         if measure.best is None:
@@ -159,7 +159,7 @@ def describe_guarantee(guaranteed: str | None, cancel_until: str) -> str:
 
 def describe_weaker_rules(*, can_always_cancel: bool) -> str:
     """Warn about a competition that was opened as in release 0.3.0. On that release's contracts, it is weaker still."""
-    until = "at any time, even after you have revealed your model" if can_always_cancel else "until the release"
+    until = "at any time, even after you have revealed your entry" if can_always_cancel else "until the release"
     return (
         f"This competition has the weaker rules of release 0.3.0. The owner can call it off {until}, and keeps the "
         "prize if it withholds the test set. The owner also chose how long operators get, so a short outage can cost "

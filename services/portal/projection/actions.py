@@ -113,7 +113,7 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
         is_due = is_claim_running_out(missed=submission.reopened, prepaid=queue.prepaid_tasks)
         found = [_build_action(ActionKind.EXTEND, project, text, RESUME, amount=project.terms.bond)] if is_due else []
     elif release.protects_contributors and submission.reopened + 1 >= FREE_TASKS + queue.prepaid_tasks:
-        text = "Operators gave no verdict in time. Prepay another evaluation, or your public model may expire unpaid."
+        text = "Operators gave no verdict in time. Prepay another evaluation, or your public entry may expire unpaid."
         deadline = queue.task.deadline if queue.task and submission.status == SubmissionStatus.EVALUATING.name else None
         is_possible = submission.claim_number is None and project.status != ProjectStatus.SUSPENDED.name
         found = [_build_action(ActionKind.EXTEND, project, text, RESUME, block=deadline)] if is_possible else []
@@ -126,7 +126,7 @@ def _list_reveal_actions(
     project: Project, submission: Submission, queue: QueueState, release: Release
 ) -> Iterator[Action]:
     terms = project.terms
-    text = "Reveal the model in time, or you lose the bond."
+    text = "Reveal the entry in time, or you lose the bond."
     reveal = _build_action(ActionKind.REVEAL, project, text, RESUME, amount=terms.bond, block=submission.reveal_until)
     if not release.reveals_in_turn:
         yield replace(reveal, block=(submission.committed_block or 0) + terms.reveal_blocks)
@@ -178,7 +178,7 @@ def list_skip_actions(project: Project, competition: Competition, account: str, 
     best = competition.best_claim
     if best is None or account in (best.author, best.payer) or not _is_due(project, Step.SKIP, now):
         return []
-    text = f"The model of claim {best.number} was not revealed in time. {UNBLOCK}"
+    text = f"The entry of claim {best.number} was not revealed in time. {UNBLOCK}"
     return [_build_action(ActionKind.EXPIRE, project, text, "", claim_number=best.number)]
 
 
@@ -217,7 +217,7 @@ def _describe_duty(duty: Duty) -> str:
             text = "It is your turn: your claim is the highest. Reveal the entry in time, or you lose the bond."
         case Duty(Step.REVEAL):
             text = (
-                "Reveal the model if your claim gets its turn. Keep the command running: a missed turn loses the bond."
+                "Reveal the entry if your claim gets its turn. Keep the command running: a missed turn loses the bond."
             )
         case Duty(is_sponsored=True):
             text = (
@@ -269,7 +269,7 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
 
 
 def _build_release_action(project: Project, competition: Competition, duty: Duty) -> Action:
-    text = "Entrants cannot score their models until you release it."
+    text = "Entrants cannot score their entries until you release it."
     if competition.checks:
         text = "Operators could not download the test set. Release it again."
     guaranteed = competition.guaranteed if int(competition.guaranteed) else None

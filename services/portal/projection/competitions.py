@@ -24,13 +24,13 @@ OBSTACLES: Final[Mapping[str, str]] = {
     Phase.AWAITING_TEST_SET.name: "registration has closed, and the test set is not released yet",
     Phase.CHECKING.name: "registration has closed, and operators are checking the released test set",
     Phase.CLAIMS.name: "registration has closed, and entrants are claiming their gains",
-    Phase.TURN.name: "registration has closed, and the best claimant has to reveal the model",
+    Phase.TURN.name: "registration has closed, and the best claimant has to reveal the entry",
     Phase.VERIFICATION.name: "registration has closed, and the best claim is being verified",
     Phase.WON.name: "the competition has been won",
 }
 ENDINGS: Final[Mapping[Ending, str]] = {
-    Ending.NO_ENTRIES: "the competition ended without a winner, because nobody registered a model",
-    Ending.NO_TRUE_CLAIM: "the competition ended without a winner, because no model was shown to beat the baseline",
+    Ending.NO_ENTRIES: "the competition ended without a winner, because nobody registered an entry",
+    Ending.NO_TRUE_CLAIM: "the competition ended without a winner, because no entry was shown to beat the baseline",
     Ending.CANCELLED: "the owner cancelled the competition",
     Ending.WITHHELD: "the competition ended without a winner, because the owner withheld the test set",
     Ending.UNUSABLE: "the competition ended without a winner, because the owner's test set could not be scored",

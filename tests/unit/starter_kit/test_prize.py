@@ -27,7 +27,7 @@ PROVEN = replace(PRIZE, measure=replace(RMSE, is_plain_gain=False), guaranteed=0
         (replace(PRIZE, baseline=None), " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE."),
         (
             replace(PRIZE, baseline=0),
-            " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE, which even a perfect model "
+            " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE, which even a perfect entry "
             "does not reach.",
         ),
         (replace(PRIZE, rate=None), " wins 5,000 USDC."),
@@ -49,7 +49,7 @@ PROVEN = replace(PRIZE, measure=replace(RMSE, is_plain_gain=False), guaranteed=0
     ],
 )
 def test_rule_is_one_sentence_in_the_metrics_unit(prize: Prize, rule: str) -> None:
-    assert prize.describe() == f"The best model that beats the baseline{rule}"
+    assert prize.describe() == f"The best entry that beats the baseline{rule}"
 
 
 def test_rule_does_not_call_a_file_of_predictions_a_model() -> None:

@@ -42,7 +42,7 @@ def tickets_option(command: F) -> F:
         envvar="ZARATHUSTRA_TICKETS",
         type=FOLDER,
         callback=open_ticket_folder,
-        help="The folder for tickets, the files needed to reveal your models. By default, zarathustra/tickets in "
+        help="The folder for tickets, the files needed to reveal your entries. By default, zarathustra/tickets in "
         "$XDG_CONFIG_HOME or ~/.config.",
     )
     return option(command)

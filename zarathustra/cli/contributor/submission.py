@@ -74,7 +74,7 @@ extensions_option = click.option(
 
 @click.group()
 def submission() -> None:
-    """Test and submit models, and track their results."""
+    """Test and submit entries, and track their results."""
 
 
 for command in (
@@ -134,7 +134,7 @@ def submit(
     cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
     command retries through outages until the reveal deadline.
 
-    A ticket file is saved first. Keep it: the model cannot be revealed without it. If the command is interrupted, run
+    A ticket file is saved first. Keep it: the entry cannot be revealed without it. If the command is interrupted, run
     it again or run `submission resume`. Neither pays twice.
     """
     steps, wait, max_extensions = Steps(as_json=as_json), waiting["wait"], waiting["max_extensions"]
@@ -182,12 +182,12 @@ def resume(
 ) -> None:
     """Continue all of this account's unfinished submissions. It is safe to run this more than once.
 
-    In a competition whose claims are open, this scores your models locally. If the best one beats the baseline, it pays
-    the bond and claims the prize. At your turn, it reveals the model. Use `--wait`, and leave the command running until
-    the result is final; it also finds the models that you register later. Without `--wait`, it exits if claims are not
+    In a competition whose claims are open, this scores your entries locally. If the best beats the baseline, it pays
+    the bond and claims the prize. At your turn, it reveals the entry. Use `--wait`, and leave the command running until
+    the result is final; it also finds the entries that you register later. Without `--wait`, it exits if claims are not
     open yet, and also after the reveal. `--wait 0` does only what is due now, for example from cron.
 
-    If you entered for free, it sends a model that beats the baseline to relayers instead, which pay the bond and do
+    If you entered for free, it sends an entry that beats the baseline to relayers instead, which pay the bond and do
     the rest. It tells you when you can go offline, and warns you if they fail to claim. After --pay-to you do not need
     this command, but it checks that the relayers still have your entry, and sends it again if not.
 

@@ -63,7 +63,7 @@ def with_scoring_progress(open_scorer: OpenScorer) -> OpenScorer:
         async with open_scorer() as score:
 
             async def score_with_progress(job: ScoringJob) -> ModelRun:
-                show_progress(f"scoring model {next(numbers)}  {time.monotonic() - started:.0f} s")
+                show_progress(f"evaluation {next(numbers)}  {time.monotonic() - started:.0f} s")
                 return await score(job)
 
             try:

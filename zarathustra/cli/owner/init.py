@@ -146,7 +146,7 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--prize",
     metavar="AMOUNT",
-    help="The prize, such as '2 ETH' or '5000 USDC'. The best model that beats the baseline wins. Without this option "
+    help="The prize, such as '2 ETH' or '5000 USDC'. The best entry that beats the baseline wins. Without this option "
     "or --invited, only a statistically proven gain is paid.",
 )
 @click.option(
@@ -159,7 +159,7 @@ class DeadlineType(click.ParamType):
     help="The gain that wins the whole prize, as a share of the baseline's distance from a perfect score. By default "
     "0.1.",
 )
-@click.option("--licence", "--license", metavar="NAME", help="The winning model's licence. By default Apache-2.0.")
+@click.option("--licence", "--license", metavar="NAME", help="The winning entry's licence. By default Apache-2.0.")
 @click.option(
     "--invited",
     "is_invited",
@@ -410,7 +410,7 @@ def _echo_estimates(draft: Draft) -> None:
         for one in draft.estimates
     ]
     echo_plain(f"{title} on {validation.rows:,} {kind} rows:")
-    echo_table(("model", measure.name, "" if draft.prize == NOTHING else "prize for this score"), rows)
+    echo_table(("method", measure.name, "" if draft.prize == NOTHING else "prize for this score"), rows)
     click.echo()
     echo_rows({"prize": wrap(draft.describe_gains(), indent=len("prize  "))})
 

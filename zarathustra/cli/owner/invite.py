@@ -38,5 +38,5 @@ def invite(
         echo_json({"project_id": project_id, "invitations": [asdict(one) for one in issued]})
         return
     csv.writer(sys.stdout, lineterminator="\n").writerows([("name", "code", "account"), *map(astuple, issued)])
-    command = f"zarathustra submission submit {project_id} MODEL --join CODE"
+    command = f"zarathustra submission submit {project_id} FILE --join CODE"
     click.echo(f"Send each person their own code, privately. They enter with\n  {command}", err=True)

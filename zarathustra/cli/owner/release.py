@@ -31,7 +31,7 @@ CHECKING: Final = (
 )
 @signing_options
 def release(network: Network, account: Account, project_id: int, file: Path | None, wait: bool, as_json: bool) -> None:
-    """Publish the hidden test set after the deadline, so that entrants can score their models and claim.
+    """Publish the hidden test set after the deadline, so that entrants can score their entries and claim.
 
     FILE is the .test-set.safetensors file that `project init` wrote. By default, the copy that `project publish` saved
     on this machine is used. Anyone who has the file can release it. Claims open once operators have downloaded and

@@ -27,7 +27,7 @@ def verify(network: Network, subject: str, submission: int | None, save: Path | 
     """Verify the operators' verdict on a submission by scoring it again locally.
 
     Pass a project id and a submission number, or a receipt file. The command checks the seed, votes, report, scores and
-    outcome, and in a competition also the test set, the claim and the reward. It uses the same models, data and code
+    outcome, and in a competition also the test set, the claim and the reward. It uses the same entries, data and code
     as the operators. The exit status is 1 if a check fails.
     """
     if submission is None:

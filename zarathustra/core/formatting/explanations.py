@@ -61,11 +61,11 @@ CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "Operators confirmed the claim on the hidden test set. Once the verdict can no longer be disputed, it wins "
             "the competition: the reward is credited and the bond refunded."
         ),
-        Outcome.NOT_IMPROVED: f"The model's proven gain is smaller than its author claimed. {_FALSE_CLAIM}",
-        Outcome.WORSE: f"The model is worse than the baseline on the hidden test set. {_FALSE_CLAIM}",
-        Outcome.INVALID: f"Operators could not score the model. {_FALSE_CLAIM}",
-        Outcome.UNAVAILABLE: f"No operator could fetch the model. {_FALSE_CLAIM}",
-        Outcome.UNREVEALED: f"The model was not revealed in time. {_FALSE_CLAIM}",
+        Outcome.NOT_IMPROVED: f"The entry's proven gain is smaller than its author claimed. {_FALSE_CLAIM}",
+        Outcome.WORSE: f"The entry is worse than the baseline on the hidden test set. {_FALSE_CLAIM}",
+        Outcome.INVALID: f"Operators could not score the entry. {_FALSE_CLAIM}",
+        Outcome.UNAVAILABLE: f"No operator could fetch the entry. {_FALSE_CLAIM}",
+        Outcome.UNREVEALED: f"The entry was not revealed in time. {_FALSE_CLAIM}",
         Outcome.EXPIRED: f"The operators did not finish in time. {_NO_VERDICT}",
         Outcome.CANCELLED: f"No evaluation could start. {_NO_VERDICT}",
     }
@@ -75,8 +75,8 @@ CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
 _CHECKED_CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         **CLAIM_MEANINGS,
-        Outcome.NOT_IMPROVED: f"The model's gain is smaller than its author claimed. {_FALSE_CLAIM}",
-        Outcome.EVALUATOR_FAILED: f"The evaluation failed with this model, but not with the baseline. {_FALSE_CLAIM}",
+        Outcome.NOT_IMPROVED: f"The entry's gain is smaller than its author claimed. {_FALSE_CLAIM}",
+        Outcome.EVALUATOR_FAILED: f"The evaluation failed with this entry, but not with the baseline. {_FALSE_CLAIM}",
         Outcome.EXPIRED: f"None of its free or prepaid tasks got a verdict. {_FALSE_CLAIM}",
         Outcome.CANCELLED: f"No evaluation could start for months. {_ALL_BACK}",
     }

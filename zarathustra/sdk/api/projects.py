@@ -223,7 +223,7 @@ class ProjectHandle:
 
         async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
             if await is_in_competition(client.reader, self.project_id):
-                raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the model with `submit`")
+                raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the entry with `submit`")
             return await commit_model(client, tickets, self.project_id, content)
 
         return self.submission(self.network.act(send_commit))

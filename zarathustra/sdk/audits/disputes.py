@@ -18,7 +18,7 @@ async def fetch_disputable(reader: Reader, project_id: ProjectId, index: Submiss
     withheld = await reader.market.fetch_withheld(project_id, index)
     head = await reader.tasks.fetch_block_number()
     if submission.outcome is not Outcome.IMPROVED:
-        raise Invalid(Reason.NOT_DISPUTABLE, "the verdict promoted no model", outcome=submission.outcome.name)
+        raise Invalid(Reason.NOT_DISPUTABLE, "the verdict promoted no entry", outcome=submission.outcome.name)
     if withheld.status is not RewardStatus.WITHHELD or head >= withheld.until:
         raise Invalid(Reason.NOT_DISPUTABLE, "the reward is already paid or disputed", head=head)
     limits = await reader.market.fetch_limits(project_id)

@@ -238,7 +238,7 @@ def _check_outcome(evidence: Evidence) -> None:
 def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:
     if claimed.claim.registered_at >= claimed.competition.deadline:
         raise _wrong_verdict_error(
-            "the model was registered after the deadline", registered_at=claimed.claim.registered_at
+            "the entry was registered after the deadline", registered_at=claimed.claim.registered_at
         )
     _check_test_set(evidence, claimed.competition)
 
@@ -246,7 +246,7 @@ def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:
 def _check_test_set(evidence: Evidence, competition: Competition) -> None:
     data = evidence.task.input.data
     if data != competition.data or (any(competition.seal) and keccak(data) != competition.seal):
-        raise _wrong_verdict_error("the model was not scored on the sealed test set", scored_on=data.hex())
+        raise _wrong_verdict_error("the entry was not scored on the sealed test set", scored_on=data.hex())
 
 
 def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:

@@ -59,7 +59,7 @@ class Claimant:
             await self._probe_uploads(position)
         except Retry as error:
             if error.details.get("answer") == PROXY_LIMIT or not await self._is_last_chance(position):
-                error.add_note("No bond is paid, because the model could not be uploaded now.")
+                error.add_note("No bond is paid, because the entry could not be uploaded now.")
                 raise
             self._notify(build_warning(f"Claims close soon, so yours goes ahead although uploads fail now: {error}"))
         if position.competition.has_check:

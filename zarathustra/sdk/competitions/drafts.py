@@ -72,7 +72,7 @@ LICENCE: Final = "Apache-2.0"
 NOTHING: Final = GuaranteedPrize(Wei(0), Wei(0), Wei(1))  # the prize of a class
 NO_PRIZE: Final = (
     "Without --prize, only a statistically proven gain is paid, and often nobody wins. With --prize '2 ETH', the best "
-    "model that beats the baseline wins."
+    "entry that beats the baseline wins."
 )
 
 Offer = tuple[Prize | GuaranteedPrize, bytes, list[str]]  # the reward rule, the text of terms.toml, and warnings
@@ -462,7 +462,7 @@ def _offer_proven_gain(
     terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks, fee=fee)
     if prize.full_gain == MIN_FULL_GAIN or margin + prize.min_gain <= 2 * prize.full_gain:
         return prize, terms, []
-    warning = "A model would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
+    warning = "An entry would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
     is_coarse = metrics.get_metric(measure.metric).uses_top_class
     return prize, terms, [warning + (", or use --metric log-loss." if is_coarse else ".")]
 

@@ -46,7 +46,7 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     has_guarantees = reader.deployment.get_release(project_id).has_guarantees
     guaranteed = competition.details.guaranteed
     rules = {
-        "On these contracts (0.3.0), the owner can close the project at any time. If your revealed model then gets no "
+        "On these contracts (0.3.0), the owner can close the project at any time. If your revealed entry then gets no "
         "verdict, the owner has it without paying. False claims can also get their bonds back.": not has_guarantees,
         "No part of the prize is guaranteed, and the owner can call the competition off until it releases the test "
         "set.": has_guarantees and not guaranteed,

@@ -128,7 +128,7 @@ def check_target_precision(fitted: Supervised, columns: Columns, target: str) ->
         values = columns[name]
         error, spread = np.sqrt(np.mean((values.astype(np.float32) - values) ** 2)), values.std()
         text = (
-            f"Models compute in float32, which rounds the target {name!r} by about {error:.2g}, while its standard "
+            f"Predictions are in float32, which rounds the target {name!r} by about {error:.2g}, while its standard "
             f"deviation is {spread:.3g}. Subtract an offset such as {np.floor(values.min()):.0f} from it."
         )
         if error > MAX_ROUNDING * spread > 0:

@@ -241,7 +241,7 @@ def require_torch(architecture: bytes | None = None) -> None:
     """
     needs_torch = architecture is None or not parse_any_architecture(architecture).is_exact
     if needs_torch and find_spec("torch") is None:
-        raise Invalid(Reason.NO_TORCH, "cannot score the model")
+        raise Invalid(Reason.NO_TORCH, "cannot score the entry")
 
 
 def count_earlier_tasks(project: Project) -> int:

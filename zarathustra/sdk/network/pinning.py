@@ -74,14 +74,14 @@ class PinningService:
                         state = state if response.status in PASSING else self._parse(response)
         except (HttpError, TimeoutError, LookupError, TypeError, ValueError, Invalid) as error:
             cause = str(error) if isinstance(error, HttpError) else type(error).__name__
-            raise Retry(Reason.PINNING_FAILED, "cannot pin the model", url=self.url, cause=cause) from error
+            raise Retry(Reason.PINNING_FAILED, "cannot pin the file", url=self.url, cause=cause) from error
         if state["status"] != "pinned":
             details = {
                 "url": self.url,
                 "cid": cid,
                 "cause": self._sanitize_error_text(state.get("info") or state["status"]),
             }
-            raise Retry(Reason.PINNING_FAILED, "the service could not copy the model", **details)
+            raise Retry(Reason.PINNING_FAILED, "the service could not copy the file", **details)
 
     async def _find_or_request_pin(self, http: HttpClient, cid: Cid) -> dict[str, Any]:
         query = {"cid": cid, "status": "queued,pinning,pinned"}
@@ -104,7 +104,7 @@ class PinningService:
         if not response.is_success:
             cause = self._sanitize_error_text(_parse_error_body(response.body) or responses.get(response.status, ""))
             details = {"url": self.url, "status": response.status, "cause": cause}
-            raise Retry(Reason.PINNING_FAILED, "the service refused to pin the model", **details)
+            raise Retry(Reason.PINNING_FAILED, "the service refused to pin the file", **details)
         return parse_object(response.body, max_bytes=MAX_ANSWER_BYTES)
 
     def _sanitize_error_text(self, reason: object) -> str:

@@ -81,7 +81,7 @@ def warn_about_shared_groups(
         return []
     return [
         f"The leaderboard and the test set share values of {name!r} in {test.name}, which explain {share:.0%} of the "
-        f"labels' variance. An entrant can learn them by probing the leaderboard, and win without a good model. Unless "
+        f"labels' variance. An entrant can learn them by probing the leaderboard, and win without any skill. Unless "
         f"the training data has the same values, split the rows with {flag} {name}."
     ]
 

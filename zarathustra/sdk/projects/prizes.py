@@ -18,12 +18,12 @@ MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
 PRIZE_TERMS: Final = """\
 # The prize and rules of the competition. See docs/guides/host.md.
 
-deadline = {deadline}  # models register until then; afterwards you release the test set
+deadline = {deadline}  # entrants register until then; afterwards you release the test set
 {token}
-# The best model that beats the baseline wins. The entrants' bond and your budget for fees follow from these values.
+# The best entry that beats the baseline wins. The entrants' bond and your budget for fees follow from these values.
 prize = "{prize}"  # held in escrow; you get back what is not won
 guaranteed = {guaranteed}  # the share of the prize that any winner gets
-full_gain = {full_gain}  # the share of baseline_loss that a model must remove to win the whole prize
+full_gain = {full_gain}  # the share of baseline_loss that an entry must remove to win the whole prize
 baseline_loss = {loss:.6f}  # the distance of the baseline, {baseline}, from a perfect score, as the chain counts it
 fee = "{fee}"  # operators earn this for each evaluation; you pay for three
 """
@@ -33,16 +33,16 @@ INVITATIONS: Final = "invited_entries = {entries}  # entrants need a join code, 
 CLASS_TERMS: Final = """\
 # The rules of a competition without a prize. See docs/guides/host.md.
 
-deadline = {deadline}  # models register until then; afterwards you release the test set
+deadline = {deadline}  # entrants register until then; afterwards you release the test set
 fee = "{fee}"  # operators earn this for each evaluation; you pay for two
 """
 
 TERMS: Final = """\
 # The prize and rules of the competition. For the settings that are left out, see docs/guides/continuous.md.
 
-deadline = {deadline}  # models register until then; afterwards you release the test set
+deadline = {deadline}  # entrants register until then; afterwards you release the test set
 
-# The best model is paid reward_rate × its proven gain, up to max_reward. The proven gain is the lower end of a
+# The best entry is paid reward_rate × its proven gain, up to max_reward. The proven gain is the lower end of a
 # one-sided 99.9 % confidence interval for its improvement over the baseline on the test set.
 # The baseline's validation score is {baseline}.
 # A proven gain of {full_gain} (a quarter of the baseline's loss) earns the whole prize.
@@ -60,7 +60,7 @@ budget = "{budget}"  # pays the fees; you get back what is left
 rounds = {rounds}  # fixed: the confidence interval is a jackknife over this many blocks of the test set
 tolerance = 0  # fixed: operators reproduce every score exactly
 attempt_blocks = {attempt_blocks}  # how many blocks an operator may take for one evaluation
-reveal_blocks = {reveal_blocks}  # how many blocks the best claimant has to reveal its model
+reveal_blocks = {reveal_blocks}  # how many blocks the best claimant has to reveal its entry
 """
 
 

@@ -158,7 +158,7 @@ def _list_warnings(report: CheckReport) -> list[str]:
     warnings = project.warnings + check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         warnings.append(
-            "Operators may not score the largest allowed model in time: lower the ceilings, or hide fewer rows."
+            "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
         )
     estimate = parse_metadata(project.artefacts.metadata).baseline_score
     loss = compute_loss(project.measure, tried.test_score)
@@ -220,7 +220,7 @@ def _describe_scoring(
         blocks = f"operators need {time}, and the network allows {terms.attempt_blocks * terms.max_attempts:,}"
     else:
         blocks = f"an attempt needs {time}, and attempt_blocks is {terms.attempt_blocks}"
-    model = "for a model at the ceiling" if is_open_architecture(project.artefacts.architecture) else "per model here"
+    model = "for the largest entry" if is_open_architecture(project.artefacts.architecture) else "per model here"
     return {**rows, "time": f"{tried.seconds:.1f} s {model}; {blocks}"}
 
 

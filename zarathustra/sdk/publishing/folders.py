@@ -62,7 +62,7 @@ from zarathustra.store.unixfs import compute_cid
 
 LATER_TERMS: Final = ("deadline", "guaranteed", "invited_entries")  # the fields of `Terms` since release 0.2.0
 NO_RELEASE_KEY: Final = (
-    "This project has no release key, so entrants cannot leave encrypted models and must come back to claim. With "
+    "This project has no release key, so entrants cannot leave encrypted entries and must come back to claim. With "
     "prediction files, they can also test guessed labels against the test set's hash. Run `project init` again."
 )
 # The loosest possible limits. Without a network, only terms that no network would accept are rejected.

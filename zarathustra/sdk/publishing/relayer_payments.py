@@ -103,7 +103,7 @@ async def _pay(
     report = partial(relayer.report_payment, project_id, mined.receipt.transaction_hash, request)
     offer = await retry(report, notify, seconds=REPORT_SECONDS)
     if not (offer.paid and offer.lends):
-        notify(build_warning(f"{quote.url} is paid, but takes no models now: {offer.detail or 'it gave no reason'}."))
+        notify(build_warning(f"{quote.url} is paid, but takes no entries now: {offer.detail or 'it gave no reason'}."))
 
 
 async def _is_mined(view: AccountView, journal: Payment) -> bool:

@@ -152,7 +152,7 @@ async def fetch_quotes(
 async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id: ProjectId | None) -> RelayerQuote:
     try:
         if (await relayer.fetch_info()).protocol < PROTOCOL:
-            return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted model")
+            return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted entry")
         quote = await relayer.fetch_quote(request)
         smallest = await relayer.fetch_quote(replace(request, entrants=1))
         is_paid = project_id is not None and (await relayer.fetch_offer(project_id)).paid > 0

@@ -66,11 +66,11 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
     the model, and Invalid(NO_DROP_BOX) if there is nowhere to upload it.
     """
     if await is_in_competition(client.reader, project_id):
-        message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
+        message = "this project has a hidden test set: register the entry with `submission submit` or `project.submit`"
         raise Invalid(Reason.WRONG_PHASE, message, project_id=project_id)
     project = await client.reader.market.fetch_stored_project(project_id)
     if project.status is ProjectStatus.BASELINE:
-        why = "the project is not open yet: operators are scoring its initial model"
+        why = "the project is not open yet: operators are scoring its baseline"
         raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
@@ -385,7 +385,7 @@ def read_saved_parameters(ticket: Ticket, path: Path) -> bytes:
     """Read the local copy of a submitted model. Raises Invalid(BAD_TICKET) if it is not the committed model."""
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     if compute_cid(content) != ticket.parameters_cid:
-        raise Invalid(Reason.BAD_TICKET, "the model that was saved with the ticket has changed")
+        raise Invalid(Reason.BAD_TICKET, "the entry that was saved with the ticket has changed")
     return content
 
 

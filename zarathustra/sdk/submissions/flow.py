@@ -179,7 +179,7 @@ async def resume_submission(
     tell(path, standing)
     try:
         if standing.index is None and client.writer is None and tickets.find_parameters(ticket) is None:
-            raise Invalid(Reason.BAD_TICKET, "the ticket's model is missing: submit its file again")
+            raise Invalid(Reason.BAD_TICKET, "the ticket's entry is missing: submit its file again")
         index = await _commit(client, tickets, path, ticket, notify)
         standing = await retry(
             lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_is_never_fatal

@@ -78,7 +78,7 @@ async def test_check_of_the_test_set_verifies_and_cannot_be_disputed(prepared: C
     problems = await verify_receipt(contest.reader, build_receipt(evidence), evaluate=evaluate)
     assert problems == dict.fromkeys(["receipt", *CHECKS, "test set"], "")
     assert check_evidence(replace(evidence, checked=replace(evidence.checked, seal=b"\x01" * 32)))["test set"]
-    with pytest.raises(Invalid, match="promoted no model"):
+    with pytest.raises(Invalid, match="promoted no entry"):
         await fetch_disputable(contest.reader, contest.project_id, 1)
 
 

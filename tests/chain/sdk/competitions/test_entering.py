@@ -317,7 +317,7 @@ async def test_token_competition_pays_bond_and_reward_in_the_token(prepared):
 
 
 async def test_late_registration_or_ordinary_submit_is_rejected_without_a_ticket(contest):
-    with pytest.raises(Invalid, match="register the model"):
+    with pytest.raises(Invalid, match="register the entry"):
         await enter(contest.entrant(0), contest.tickets(0), contest.project_id, BEST)
     await contest.warp((await contest.fetch()).deadline)
     with pytest.raises(Invalid, match="the deadline has passed"):

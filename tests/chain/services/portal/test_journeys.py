@@ -147,7 +147,7 @@ async def test_competition_owner_winner_and_loser_each_get_their_money(cast: Cas
 async def test_next_entrant_of_a_0_3_0_competition_unblocks_it_and_takes_its_turn(cast: Cast) -> None:
     contest, entrant = cast.contest, cast.loser
     await entrant.open("/projects/1")
-    await entrant.inspect("even after you have revealed your model")
+    await entrant.inspect("even after you have revealed your entry")
     tickets = [await contest.register(number, model) for number, model in enumerate((BEST, GOOD))]
     await contest.warp((await contest.fetch()).release_from)
     await release(cast.owner, contest)
@@ -155,7 +155,7 @@ async def test_next_entrant_of_a_0_3_0_competition_unblocks_it_and_takes_its_tur
         await contest.claim(number, tickets[number], gain)
     await contest.end_claims()
     await contest.warp((await contest.fetch()).turn_until)
-    await entrant.open_todo("The model of claim 1 was not revealed in time")
+    await entrant.open_todo("The entry of claim 1 was not revealed in time")
     await entrant.press("Unblock")
     await entrant.finish("Unblock the queue", result="The overdue step has ended")
     await entrant.sees("It is your turn")
@@ -279,7 +279,7 @@ async def register(cast: Cast) -> None:
         await entrant.open("/")
         await entrant.follow("Noisy squares")
         await entrant.sees("Predict x² from x.")
-        await entrant.sees(f"The best model that beats the baseline wins at least {cast.show(cast.terms.guaranteed)}")
+        await entrant.sees(f"The best entry that beats the baseline wins at least {cast.show(cast.terms.guaranteed)}")
         await entrant.follow("Register a model")
     await cast.winner.inspect("You will need the command line to finish")
     await cast.loser.submit(BASELINE)

@@ -53,7 +53,7 @@ async def test_models_are_admitted_by_their_declared_work_and_held_to_it(contest
         await running.work()
         assert None not in [(await one.fetch_entry()).score for one in (honest, refused, late, *undeclared)]
         entry = await liar.fetch_entry()
-    assert (entry.state, entry.detail) == (EntryState.DECLINED, "the model needs more work than its author declared")
+    assert (entry.state, entry.detail) == (EntryState.DECLINED, "the entry needs more work than its author declared")
 
 
 async def test_payment_reserves_time_that_other_competitions_cannot_book(contest):

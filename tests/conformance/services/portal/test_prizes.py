@@ -70,7 +70,7 @@ async def read(site: Site, path: str) -> str:
 
 
 async def test_pages_lead_with_the_prize_rule_and_list_every_step_to_a_win(site: Site) -> None:
-    rule = "The best model that beats the baseline wins at least 1 ETH, and all 2 ETH if its RMSE reaches about 21,600"
+    rule = "The best entry that beats the baseline wins at least 1 ETH, and all 2 ETH if its RMSE reaches about 21,600"
     pages = {tab: await read(site, GUARANTEED + tab) for tab in ("", "/rules", "/enter", "/brief", "/brief.md")}
     for tab, text in pages.items():
         assert rule in text, tab

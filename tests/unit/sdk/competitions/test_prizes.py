@@ -60,7 +60,7 @@ def test_written_terms_pay_the_guaranteed_share_for_any_gain_and_everything_at_t
 def test_init_states_the_offer_and_the_licence_and_warns_about_luck_and_fees(table: Path, tmp_path: Path) -> None:
     ended = run_init(table, tmp_path, "--prize", "0.002 ETH")
     out, err = (" ".join(text.split()) for text in (ended.stdout, ended.stderr))
-    assert "The best model that beats the baseline wins at least 0.001 ETH, and all 0.002 ETH if its AUC reaches" in out
+    assert "The best entry that beats the baseline wins at least 0.001 ETH, and all 0.002 ETH if its AUC reaches" in out
     assert "(10% closer to a perfect score)" in out
     assert "you cannot cancel. Expect to pay at least 0.001 ETH." in out
     assert "On these 500 hidden rows, luck can decide" in err

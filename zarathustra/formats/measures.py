@@ -14,7 +14,13 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import PredictionFiles, Target, TextPreprocessing, find_preprocessing
+from zarathustra.formats.preprocessing import (
+    PredictionFiles,
+    Preprocessing,
+    Target,
+    TextPreprocessing,
+    find_preprocessing,
+)
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 
 OWN_CODE: Final = "own code"
@@ -121,7 +127,13 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         code = parse_python_evaluator(raw, EXACT)
         words = "computed by the owner's Python code: see the evaluator"
         return Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
-    evaluator = _parse_for_any_engine(raw)
+    return build_measure(
+        _parse_for_any_engine(raw), find_preprocessing(preprocessing), _find_output_scale(architecture)
+    )
+
+
+def build_measure(evaluator: Evaluator, preprocessing: Preprocessing | None, output_scale: float) -> Measure:
+    """Return the metric of a declarative evaluator. `output_scale` is that of an open architecture, or else 1."""
     data = evaluator.data
     cid, rows = (None, None) if data is None else (data.cid, data.rows)
     if len(evaluator.goals) > 1:
@@ -135,8 +147,7 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         name, words = f"weighted {name}", f"{words}, with a weight for each row"
     if goal.target_count > 1 and not metric.joins_targets:
         name, words = f"mean {name}", f"{words}, averaged over {goal.target_count} targets"
-    parsed = find_preprocessing(preprocessing)
-    target = Target("") if parsed is None or isinstance(parsed, TextPreprocessing) else parsed.target
+    target = Target("") if isinstance(preprocessing, TextPreprocessing | None) else preprocessing.target
     if metric.needs_positive_class:
         positive = repr(target.classes[goal.positive_class]) if target.classes else f"class {goal.positive_class}"
         words += f"; the positive class is {positive}"
@@ -146,8 +157,8 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         factor=1.0 if metric.is_higher_better else -1.0,
         test_rows=holdout.rows if holdout else None,
         is_plain_gain=holdout is not None and holdout.is_plain_gain,
-        is_predictions=isinstance(parsed, PredictionFiles),
-    ).in_target_unit(target.scale * _find_output_scale(architecture))
+        is_predictions=isinstance(preprocessing, PredictionFiles),
+    ).in_target_unit(target.scale * output_scale)
 
 
 def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:

@@ -60,7 +60,11 @@ def prepare_evaluator(architecture: AnyArchitecture, raw: bytes, raw_data: bytes
     test set, and the result's `data.rows` is that file's row count. Raises Invalid with the reason for which operators
     would reject it.
     """
-    evaluator = parse_evaluator(raw, architecture.engine, rounds=rounds)
+    return load_evaluator(architecture, parse_evaluator(raw, architecture.engine, rounds=rounds), raw_data, rounds)
+
+
+def load_evaluator(architecture: AnyArchitecture, evaluator: Evaluator, raw_data: bytes, rounds: int) -> Evaluator:
+    """Check a parsed evaluator's cost and load its data set, as `prepare_evaluator` describes."""
     validate_work(architecture, evaluator, rounds)
     if isinstance(architecture, OpenArchitecture):
         evaluator = scale_losses(architecture, evaluator)

@@ -2,10 +2,12 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
+from zarathustra.formats.spec import ProjectSpec
 
 
 @dataclass(frozen=True)
@@ -27,6 +29,16 @@ class Artefacts:
     preprocessing: bytes = b""
     leaderboard: bytes = b""
     attachments: Mapping[str, bytes] = field(default_factory=dict, hash=False)  # named by the preprocessing file
+
+    @cached_property
+    def spec(self) -> ProjectSpec:
+        """The project's kind and its parsed files."""
+        return ProjectSpec(
+            architecture=self.architecture,
+            evaluator=self.evaluator,
+            preprocessing=self.preprocessing,
+            metadata=self.metadata,
+        )
 
 
 class GuessedToken(Token):

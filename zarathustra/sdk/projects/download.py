@@ -1,17 +1,41 @@
 """Downloads the artefacts of a published project."""
 
 from collections.abc import Mapping
+from typing import get_args
 
+from zarathustra.core.project import Project
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import find_attachments
+from zarathustra.formats.spec import ProjectSpec, SpecFile
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, METADATA, PREPROCESSING
 from zarathustra.sdk.projects.listing import fetch_metadata_file
 from zarathustra.sdk.projects.preprocessing import fetch_linked_preprocessing
 from zarathustra.store.cid import choose_data
+
+
+async def fetch_spec(
+    reader: Reader, project_id: ProjectId, *names: SpecFile, project: Project | None = None
+) -> ProjectSpec:
+    """Download the files that describe a project: those in `names`, or by default all four.
+
+    The preprocessing comes with the metadata, which links to it. Passing the `project` saves reading it from the chain.
+    Raises Retry if no IPFS node serves a file.
+    """
+    project, fetch = project or await reader.market.fetch_project(project_id), reader.artefacts.fetch
+    wanted, files = names or get_args(SpecFile), {}
+    if "architecture" in wanted:
+        files["architecture"] = await fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    if "evaluator" in wanted:
+        files["evaluator"] = await fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    if "metadata" in wanted or "preprocessing" in wanted:
+        files["metadata"] = await fetch_metadata_file(reader, project_id, project)
+    if "preprocessing" in wanted:
+        files["preprocessing"] = await fetch_linked_preprocessing(reader, files["metadata"])
+    return ProjectSpec(**files)
 
 
 async def fetch_files(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Mapping[str, bytes]:

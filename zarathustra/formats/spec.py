@@ -1,0 +1,199 @@
+"""`ProjectSpec`: the typed description of a project, which says what kind of project it is."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from enum import Enum
+from functools import cached_property
+from typing import Final, Literal, TypeAlias
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import Cid
+from zarathustra.formats.architecture import EXACT_ENGINES, Architecture, parse_architecture
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
+from zarathustra.formats.evaluators.holdout import Holdout, find_holdout
+from zarathustra.formats.measures import Measure, build_measure, describe_evaluator
+from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.formats.open_architecture import (
+    AnyArchitecture,
+    OpenArchitecture,
+    is_open_architecture,
+    parse_open_architecture,
+)
+from zarathustra.formats.preprocessing import (
+    ImagePreprocessing,
+    PredictionFiles,
+    Preprocessing,
+    RawPreprocessing,
+    SentencePreprocessing,
+    TablePreprocessing,
+    TextPreprocessing,
+    list_attachments,
+    parse_preprocessing,
+)
+from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_python_evaluator
+from zarathustra.formats.work import load_evaluator
+
+SpecFile: TypeAlias = Literal["architecture", "evaluator", "preprocessing", "metadata"]
+
+
+class EntryKind(Enum):
+    """The kind of file that entrants submit."""
+
+    WEIGHTS = "weights"  # of the project's fixed architecture
+    MODEL = "model"  # of any architecture, within the project's limits
+    PREDICTIONS = "predictions"
+
+
+class DataKind(Enum):
+    """The kind of data that a project was built from."""
+
+    TABLE = "table"
+    SENTENCES = "sentences"
+    IMAGES = "images"
+    TEXT = "text"
+    PREDICTIONS = "predictions"
+    NONE = "none"  # no valid preprocessing file: generated samples, or the owner's own tensors
+
+
+DATA_KINDS: Final[Mapping[type, DataKind]] = {
+    TablePreprocessing: DataKind.TABLE,
+    RawPreprocessing: DataKind.TABLE,
+    SentencePreprocessing: DataKind.SENTENCES,
+    ImagePreprocessing: DataKind.IMAGES,
+    TextPreprocessing: DataKind.TEXT,
+    PredictionFiles: DataKind.PREDICTIONS,
+    type(None): DataKind.NONE,
+}
+
+
+class ProjectSpec:
+    """A project's architecture, evaluator, preprocessing and metadata files, each parsed on first use and then cached.
+
+    Anybody can publish a malformed file, so only the property that returns that file's parsed form raises Invalid. The
+    properties that tell the project's kind never do.
+
+    Leave out a file that was not fetched: any property that depends on it then raises RuntimeError instead of guessing.
+    Empty `preprocessing` means that the project has no such file.
+    """
+
+    def __init__(
+        self,
+        *,
+        architecture: bytes | None = None,
+        evaluator: bytes | None = None,
+        preprocessing: bytes | None = None,
+        metadata: bytes | None = None,
+    ) -> None:
+        self._files: Mapping[SpecFile, bytes | None] = {
+            "architecture": architecture,
+            "evaluator": evaluator,
+            "preprocessing": preprocessing,
+            "metadata": metadata,
+        }
+
+    def get_file(self, name: SpecFile) -> bytes:
+        """Return the bytes of one of the project's files."""
+        if (content := self._files[name]) is None:
+            raise RuntimeError(f"this ProjectSpec was built without the project's {name} file")
+        return content
+
+    @property
+    def entry_kind(self) -> EntryKind:
+        if not self.has_open_architecture:
+            return EntryKind.WEIGHTS
+        return EntryKind.PREDICTIONS if self.prediction_files else EntryKind.MODEL
+
+    @property
+    def data_kind(self) -> DataKind:
+        return DATA_KINDS[type(self._valid_preprocessing)]
+
+    @property
+    def is_competition(self) -> bool:
+        """Whether entries are scored on a hidden test set. Otherwise, the project is continuous."""
+        return self.holdout is not None
+
+    @property
+    def has_plain_gain(self) -> bool:
+        """Whether this is a competition in which every improvement counts, without a margin for luck."""
+        return self.holdout is not None and self.holdout.is_plain_gain
+
+    @cached_property
+    def has_open_architecture(self) -> bool:
+        """Whether each entry brings its own graph, which for a prediction file is a lookup table."""
+        return is_open_architecture(self.get_file("architecture"))
+
+    @property
+    def has_python_evaluator(self) -> bool:
+        return is_python(self.get_file("evaluator"))
+
+    @cached_property
+    def holdout(self) -> Holdout | None:
+        """The hidden test set that the evaluator declares, if any."""
+        return find_holdout(self.get_file("evaluator"))
+
+    @property
+    def prediction_files(self) -> PredictionFiles | None:
+        """The setup of a competition on prediction files; None for any other project."""
+        return parsed if isinstance(parsed := self._valid_preprocessing, PredictionFiles) else None
+
+    @property
+    def attachments(self) -> dict[str, Cid]:
+        """The CIDs of the further files that the preprocessing names, by file name."""
+        return list_attachments(self._valid_preprocessing) if self._valid_preprocessing else {}
+
+    @property
+    def architecture(self) -> AnyArchitecture:
+        return self.open_architecture if self.has_open_architecture else self.fixed_architecture
+
+    @cached_property
+    def open_architecture(self) -> OpenArchitecture:
+        """The architecture, for callers that need an open one. Raises Invalid if it is fixed."""
+        return parse_open_architecture(self.get_file("architecture"))
+
+    @cached_property
+    def fixed_architecture(self) -> Architecture:
+        """The architecture, for callers that need a fixed one. Raises Invalid if it is open."""
+        return parse_architecture(self.get_file("architecture"))
+
+    @cached_property
+    def evaluator(self) -> Evaluator:
+        """The declarative evaluator, without its data set. Raises Invalid for a Python evaluator."""
+        return parse_evaluator(self.get_file("evaluator"), self.architecture.engine)
+
+    @cached_property
+    def python_evaluator(self) -> PythonEvaluator:
+        """The settings of a Python evaluator, whose code does not run here. Raises Invalid for a declarative one."""
+        return parse_python_evaluator(self.get_file("evaluator"), self.architecture.engine)
+
+    @cached_property
+    def preprocessing(self) -> Preprocessing | None:
+        """The conversion of raw rows to a model's inputs; None unless the project was built from data."""
+        return parse_preprocessing(raw) if (raw := self.get_file("preprocessing")) else None
+
+    @cached_property
+    def metadata(self) -> Metadata:
+        return parse_metadata(self.get_file("metadata"))
+
+    @cached_property
+    def measure(self) -> Measure:
+        """The project's metric, with errors in the target's own unit. Raises Invalid only for a malformed evaluator."""
+        with suppress(Invalid):
+            if not self.has_python_evaluator and self.architecture.engine in EXACT_ENGINES:
+                scale = self.open_architecture.output_specs[0].scale if self.has_open_architecture else 1.0
+                return build_measure(self.evaluator, self._valid_preprocessing, scale)
+        get = self.get_file
+        return describe_evaluator(get("evaluator"), get("preprocessing"), get("architecture"))
+
+    def load_evaluator(self, data: bytes, rounds: int) -> Evaluator:
+        """Return the declarative evaluator with its data set loaded, as operators prepare it. Raises Invalid."""
+        evaluator = self.evaluator
+        if evaluator.dealt:  # its default number of samples depends on the rounds that share the rows
+            evaluator = parse_evaluator(self.get_file("evaluator"), evaluator.engine, rounds=rounds)
+        return load_evaluator(self.architecture, evaluator, data, rounds)
+
+    @cached_property
+    def _valid_preprocessing(self) -> Preprocessing | None:
+        """The preprocessing, or None if it is malformed. No evaluation reads the file, so the project still works."""
+        with suppress(Invalid):
+            return self.preprocessing
+        return None

@@ -32,8 +32,7 @@ from devnet.diamonds import (
 from devnet.running.children import run_python
 from devnet.running.progress import Progress
 from zarathustra.chain.calls import fetch_head
-from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.promotion import Scores

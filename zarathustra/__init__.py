@@ -17,8 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zarathustra.compat.hooks import keep_old_names
 
 if TYPE_CHECKING:
-    from zarathustra.core.competition import Competition, Phase
-    from zarathustra.core.entrant import Stage
+    from zarathustra.core.competition import Competition, Phase, Stage
     from zarathustra.core.errors import Invalid, Retry, ZarathustraError
     from zarathustra.core.formatting.amounts import format_ether
     from zarathustra.core.outcomes import Outcome
@@ -110,7 +109,7 @@ _MODULES: Final = {
     "ProjectHandle": "zarathustra.sdk.api.projects",
     "Reason": "zarathustra.core.reasons",
     "Retry": "zarathustra.core.errors",
-    "Stage": "zarathustra.core.entrant",
+    "Stage": "zarathustra.core.competition",
     "Step": "zarathustra.core.timeline",
     "SubmissionHandle": "zarathustra.sdk.api.submissions",
     "Trial": "zarathustra.sdk.evaluation.dry_runs",

@@ -21,8 +21,7 @@ from tests.kit.chain.market import DEV_KEYS, OWNER, build_parameters, make_sende
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.types import ProjectId
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.telemetry.log import configure_logging

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple, TypeAlias
 from services.notifier.states import History, filter_events, find_turn_start, list_states
 from zarathustra.core import events
 from zarathustra.core.competition import Claim, Competition, is_claim_running_out
-from zarathustra.core.duties import CompetitionState, Duty, Role, Step, list_duties
+from zarathustra.core.competition.duties import CompetitionState, Duty, Role, Step, list_duties
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
 
 DAY_S: Final = 86_400

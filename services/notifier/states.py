@@ -15,7 +15,7 @@ from zarathustra.core.competition import (
     Details,
     Phase,
 )
-from zarathustra.core.duties import CompetitionState
+from zarathustra.core.competition.duties import CompetitionState
 from zarathustra.core.types import Wei
 
 F = TypeVar("F")

@@ -18,7 +18,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Competition, Phase
-from zarathustra.core.duties import CompetitionState, Role, Step, list_duties
+from zarathustra.core.competition.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.project import ProjectStatus, market_of
 from zarathustra.core.types import BlockNumber, ProjectId
 

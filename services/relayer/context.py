@@ -13,7 +13,7 @@ from services.relayer.settings import Settings
 from services.relayer.wallet import DAY, Wallet
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Claim
-from zarathustra.core.duties import CompetitionState, Duty, Role, list_duties
+from zarathustra.core.competition.duties import CompetitionState, Duty, Role, list_duties
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.messages import Digests

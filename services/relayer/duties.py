@@ -20,7 +20,7 @@ from services.relayer.wallet import GAS
 from services.relayer.withdrawals import Withdrawals
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Phase
-from zarathustra.core.duties import Step
+from zarathustra.core.competition.duties import Step
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus

@@ -14,7 +14,7 @@ from services.relayer.policy import Purpose
 from services.relayer.wallet import GAS
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Claim
-from zarathustra.core.duties import Step
+from zarathustra.core.competition.duties import Step
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 

@@ -124,6 +124,7 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.core.bounds.newest": "zarathustra.core.bounded_dict",
     "zarathustra.core.bounds.reach": "zarathustra.core.ssrf",
     "zarathustra.core.canonical": "zarathustra.core.reorgs",
+    "zarathustra.core.entrant": "zarathustra.core.competition.entrant",
     "zarathustra.core.explanations": "zarathustra.core.formatting.explanations",
     "zarathustra.core.facts": "zarathustra.core",
     "zarathustra.core.facts.canonical": "zarathustra.core.reorgs",

@@ -95,7 +95,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.cli.owner.check.show_models": "zarathustra.cli.owner.check.with_scoring_progress",
     "zarathustra.compat.project_folder.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
     "zarathustra.core.bounded_dict.Newest": "zarathustra.core.bounded_dict.BoundedDict",
-    "zarathustra.core.entrant.MAX_BETTER_CLAIMS": "zarathustra.compat.replaced.MAX_BETTER_CLAIMS",
+    "zarathustra.core.competition.entrant.MAX_BETTER_CLAIMS": "zarathustra.compat.replaced.MAX_BETTER_CLAIMS",
     "zarathustra.core.ssrf.may_reach": "zarathustra.core.ssrf.is_allowed_host",
     "zarathustra.core.task.is_last_time": "zarathustra.core.task.is_near_deadline",
     "zarathustra.core.unknown_keys.add_back": "zarathustra.core.unknown_keys.restore_unknown_entries",

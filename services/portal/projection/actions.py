@@ -25,7 +25,7 @@ from services.portal.schemas import (
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import CHECKED_VERSION, Phase, is_claim_running_out
-from zarathustra.core.duties import Duty, Role, Step, list_duties
+from zarathustra.core.competition.duties import Duty, Role, Step, list_duties
 from zarathustra.core.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS

@@ -7,7 +7,7 @@ from datetime import datetime
 from services.portal import schemas
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details, Phase
-from zarathustra.core.duties import CompetitionState
+from zarathustra.core.competition.duties import CompetitionState
 from zarathustra.core.types import ZERO32, Micro, Wei
 
 

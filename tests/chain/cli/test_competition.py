@@ -20,8 +20,7 @@ from tests.kit.scoring.holdout import TRAINING_FILE
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra import Zarathustra
-from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.competitions.entering import register

@@ -24,7 +24,7 @@ from devnet.running.progress import Progress
 from tests.kit.media import write_rotated_photos
 from tools.models import fetch_sentences
 from zarathustra.chain.calls import fetch_head
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Stage
 from zarathustra.sdk.competitions.entering import Entrant, register
 from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor

@@ -30,8 +30,7 @@ from tests.kit.nginx import find_nginx, serve_nginx
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.signing.certificates import make_certificates
 from zarathustra.chain.calls import fetch_head
-from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejected
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.sdk.accounts.gasless import withdraw_to

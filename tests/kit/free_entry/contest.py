@@ -15,8 +15,8 @@ from zarathustra.chain.holdout import HoldoutContract, HoldoutReader, require_ho
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core.competition import BOND_DIVISOR, BUDGET_FEES, Competition, Phase
+from zarathustra.core.competition.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.digests import Domain
-from zarathustra.core.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.errors import Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Code, Outcome

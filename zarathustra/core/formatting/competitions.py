@@ -7,8 +7,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
-from zarathustra.core.competition import Competition, Ending, Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Competition, Ending, Phase, Stage
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId, SubmissionIndex
 

@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Final
 
 from zarathustra.chain.nodes.answers import Refused
-from zarathustra.core.competition import ClaimStatus, Phase
-from zarathustra.core.entrant import Stage, count_better_claims, is_worth_claiming
+from zarathustra.core.competition import ClaimStatus, Phase, Stage
+from zarathustra.core.competition.entrant import count_better_claims, is_worth_claiming
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason

@@ -11,8 +11,7 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.stored import StoredProject
 from zarathustra.chain.tokens import fetch_token_balance
-from zarathustra.core.competition import BOND_DIVISOR, Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import BOND_DIVISOR, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.formatting.dates import format_date

@@ -14,7 +14,7 @@ from typing import Final
 from zarathustra.chain.calls import FINALIZED, fetch_head, fetch_header
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.answers import Refused
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId

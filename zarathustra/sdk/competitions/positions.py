@@ -6,9 +6,8 @@ from dataclasses import dataclass, field, replace
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase, Registration
-from zarathustra.core.entrant import (
-    Stage,
+from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase, Registration, Stage
+from zarathustra.core.competition.entrant import (
     count_better_claims,
     find_stage_of_claim,
     find_stage_without_claim,

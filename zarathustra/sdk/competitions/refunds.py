@@ -1,6 +1,6 @@
 """Refunds an entrant's bonds to another address, for example if the prize's token has blocked its account."""
 
-from zarathustra.core.duties import CompetitionState, Role, Step, list_duties
+from zarathustra.core.competition.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei

@@ -13,8 +13,8 @@ from typing import Final
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.backoff import Backoff
-from zarathustra.core.competition import Competition, Phase
-from zarathustra.core.entrant import Stage, is_relayer_late
+from zarathustra.core.competition import Competition, Phase, Stage
+from zarathustra.core.competition.entrant import is_relayer_late
 from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.promotion import Scores

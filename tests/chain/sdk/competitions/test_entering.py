@@ -23,8 +23,7 @@ from zarathustra.chain.contract_releases import NEWEST, THIRD
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.tokens import TokenContract
-from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason

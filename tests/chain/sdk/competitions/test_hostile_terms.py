@@ -13,7 +13,7 @@ from tests.kit.chain.market import TestMarket, Verdict
 from tests.kit.scoring.engines import score_job
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_ROWS, build_rows, holdout_request
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Stage
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Wei

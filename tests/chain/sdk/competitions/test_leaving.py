@@ -21,8 +21,7 @@ from tests.kit.scoring.holdout import TEST_SET
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.cli.context import Steps
 from zarathustra.cli.contributor.competition import register_model
-from zarathustra.core.competition import Payee, Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Payee, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.formats.release_key import find_private_key

@@ -13,8 +13,7 @@ from tests.kit.chain.market import ETHER, TestMarket
 from tests.kit.entrants import Entrants
 from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, RELAYER, RunningRelayer, release_with_real_check, run_relayer
 from tests.kit.waiting import until
-from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.relaying.responses import Baseline
 from zarathustra.sdk.competitions import entering, registrar, relay

@@ -27,9 +27,8 @@ from tests.kit.chain.releases import on_both_contracts, on_old_contracts
 from tests.kit.waiting import until, within
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.tokens import TokenContract
-from zarathustra.core.competition import Phase
+from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.digests import Domain, claim_digest
-from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS

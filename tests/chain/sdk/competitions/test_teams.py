@@ -11,7 +11,7 @@ from tests.kit.chain.market import ACCOUNTS, OWNER
 from tests.kit.entrants import Entrants
 from tests.kit.relayer import add_release_key, release_with_real_check, run_relayer
 from tests.kit.scoring.artefacts import square_parameters
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.competitions import registrar
 from zarathustra.sdk.competitions.choosing import choose_entries

@@ -22,7 +22,7 @@ from tests.kit.scoring.holdout import TEST_SET
 from tests.kit.simnet.evaluator import evaluate
 from tests.kit.waiting import until
 from zarathustra.chain.gateways import GatewaysContract
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import OperatorId, ProjectId, SubmissionIndex
 from zarathustra.formats.versions import OPT_IN_FORMATS

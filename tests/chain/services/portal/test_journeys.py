@@ -36,7 +36,7 @@ from zarathustra.chain.abi import MODEL_SUBMISSION
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.tokens import fetch_token_balance
-from zarathustra.core.entrant import Stage
+from zarathustra.core.competition import Stage
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.accounts.payments import prepare_payment

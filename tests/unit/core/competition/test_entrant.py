@@ -6,9 +6,8 @@ from itertools import product
 
 import pytest
 
-from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details, Ending, Phase
-from zarathustra.core.entrant import (
-    Stage,
+from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details, Ending, Phase, Stage
+from zarathustra.core.competition.entrant import (
     count_better_claims,
     find_stage_of_claim,
     find_stage_without_claim,

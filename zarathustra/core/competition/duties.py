@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final
 
-from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
+from zarathustra.core.competition.phases import Phase
+from zarathustra.core.competition.state import Claim, ClaimStatus, Competition
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
 BEFORE_RELEASE: Final = (Phase.REGISTRATION, Phase.AWAITING_TEST_SET)

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final, NamedTuple
 
+from zarathustra.core.competition.phases import Ending, Phase
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Micro, SubmissionIndex, Wei
 
 CHECKED_VERSION: Final = 2  # of a competition that was opened with `openWithGuarantee`
@@ -17,24 +18,6 @@ MAX_MARGIN: Final = 10_000  # the highest minimum gain of a competition with a g
 MAX_SLOTS: Final = 2  # the most entries that count for an invited account
 
 
-class Phase(IntEnum):
-    """The phase of a competition. Append-only, shared with `IHoldout.sol`, so the values are not in time order."""
-
-    NONE = 0
-    REGISTRATION = 1
-    AWAITING_TEST_SET = 2
-    CLAIMS = 3
-    TURN = 4
-    VERIFICATION = 5
-    WON = 6
-    NO_WINNER = 7
-    CHECKING = 8  # before CLAIMS: operators score the baseline on the released test set
-
-    @property
-    def is_over(self) -> bool:
-        return self in (Phase.WON, Phase.NO_WINNER)
-
-
 class ClaimStatus(IntEnum):
     """The status of an entrant's claim to a competition's prize. Append-only, shared with `IHoldout.sol`."""
 
@@ -42,16 +25,6 @@ class ClaimStatus(IntEnum):
     STANDING = 1
     WON = 2
     FAILED = 3
-
-
-class Ending(IntEnum):
-    """The reason why a competition was ended early. Append-only, shared with `IHoldout.sol`."""
-
-    NONE = 0
-    WITHHELD = 1  # operators did not get the test set in time; the owner forfeits the guaranteed prize
-    UNUSABLE = 2  # the baseline cannot be scored on the test set; the owner forfeits the guaranteed prize
-    UNCHECKED = 3  # operators gave no verdict on the test set
-    ABANDONED = 4  # the network could not run the competition for months
 
 
 class TaskKind(IntEnum):

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details, Phase
-from zarathustra.core.duties import CompetitionState, Role, Step, list_duties
+from zarathustra.core.competition.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.types import ZERO32
 
 AUTHOR, RELAYER, RIVAL = (bytes([number]) * 20 for number in (1, 2, 3))

@@ -1,46 +1,12 @@
 """Works out an entrant's stage in a competition, which determines what its client does next."""
 
 from collections.abc import Sequence
-from enum import StrEnum
 from typing import Final
 
-from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
-from zarathustra.core.duties import CompetitionState, Duty, Role, Step, list_duties
+from zarathustra.core.competition.duties import CompetitionState, Duty, Role, Step, list_duties
+from zarathustra.core.competition.phases import Phase, Stage
+from zarathustra.core.competition.state import Claim, ClaimStatus, Competition
 from zarathustra.core.types import Micro, Wei
-
-
-class Stage(StrEnum):
-    """The stage of one account in one competition. The values appear in `--json` output."""
-
-    UNREGISTERED = "unregistered"  # a ticket exists, but its registration is not on chain yet
-    REGISTERED = "registered"  # waiting for the test set, and for the operators' check of it
-    CLAIMABLE = "claimable"  # the test set is released: score the models, and claim if one wins
-    STANDING_BY = "standing_by"  # claims are open, but so many are better that one more is not worth a bond
-    RELAYED = "relayed"  # a relayer has the model, and its claim is not on chain yet
-    CLAIMED = "claimed"  # the bond is staked; waiting for the turn
-    YOUR_TURN = "your_turn"
-    REVEALING = "revealing"  # the claim is in the market, and the model is still private
-    VERIFYING = "verifying"  # operators and keepers do the rest
-    REFUNDABLE = "refundable"
-
-    WON = "won"
-    OUTRANKED = "outranked"  # a better claim won, or there are too many better claims
-    NO_GAIN = "no_gain"  # no model beats the baseline
-    RANKED = "ranked"  # a competition without a prize needs nothing more from the entrant
-    FAILED = "failed"  # the claim was false, or its author missed the turn
-    MISSED = "missed"  # the deadline or the claim period passed
-    CALLED_OFF = "called_off"  # the competition ended without a winner
-
-    @property
-    def is_final(self) -> bool:
-        losses = Stage.OUTRANKED, Stage.NO_GAIN, Stage.FAILED, Stage.MISSED, Stage.CALLED_OFF
-        return self in (Stage.WON, Stage.RANKED, *losses)
-
-    @property
-    def is_bond_at_risk(self) -> bool:
-        """Whether the entrant loses its deposit (bond) unless its client acts in time."""
-        return self in (Stage.CLAIMED, Stage.YOUR_TURN, Stage.REVEALING)
-
 
 # An account can have several claims, and its client attends to the one whose stage comes first here.
 _BY_URGENCY: Final = (Stage.YOUR_TURN, Stage.REVEALING, Stage.VERIFYING, Stage.REFUNDABLE, Stage.CLAIMED, Stage.WON)

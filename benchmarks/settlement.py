@@ -28,9 +28,9 @@ from devnet.parts.chains import BLOCK_TIME_S
 from devnet.running.progress import Progress
 from zarathustra.chain.reader import CACHE_DEPTH
 from zarathustra.core.types import BlockNumber, Wei
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.operator.service import TaskServiceSettings
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.telemetry.log import configure_logging
 

@@ -39,12 +39,12 @@ from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.datasets.sources import load_rows
+from zarathustra.drafting.baselines.networks import TARGET
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.baselines.networks import TARGET
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.entering import Entrant, register
 from zarathustra.sdk.competitions.hosting import release_test_set

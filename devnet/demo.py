@@ -29,13 +29,13 @@ from zarathustra.core.events import ChainEvent, ModelImproved, SubmissionCommitt
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.files.user_files import read_parameters
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.network.client import Client, Reader, open_client
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.operators.transactions import claim_fees
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions import contributor as sdk_contributor

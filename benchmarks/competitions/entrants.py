@@ -15,8 +15,8 @@ from sklearn.ensemble import RandomForestClassifier, RandomForestRegressor
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import FunctionTransformer, OrdinalEncoder
 
+from zarathustra.drafting.baselines.network_training import has_classes
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.baselines.network_training import has_classes
 from zarathustra.starter_kit.table_training import DAY_PARTS
 
 MAX_ROUNDS: Final = 1_000

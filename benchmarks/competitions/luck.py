@@ -31,15 +31,17 @@ from sklearn.model_selection import cross_val_predict
 from benchmarks.competitions.real_tables import convert_entrants, load_frame, predict
 from benchmarks.competitions.variations import HiddenRows, flood, nudge
 from zarathustra.datasets.sources import load_fitted_rows
+from zarathustra.drafting.baselines.problem import find_scale
+from zarathustra.drafting.labels import Encoded, to_encoded
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import Parts
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, RawPreprocessing
+from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.scoring.rows import RowScorer
-from zarathustra.sdk.baselines.problem import find_scale
 from zarathustra.sdk.competitions.creation import build_row_parts
-from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft
+from zarathustra.sdk.competitions.drafts import Draft, build_draft
 from zarathustra.sdk.competitions.hidden_rows import encode_rows
-from zarathustra.sdk.competitions.labels import Encoded, to_encoded
-from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
 from zarathustra.sdk.projects.guarantees import GuaranteedPrize
 
 FLIGHT: Final = ["month", "day", "sched_dep_time", "sched_arr_time", "carrier", "origin", "dest", "distance"]

@@ -32,17 +32,18 @@ from zarathustra.converters import import_model
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.promotion import mean_score
 from zarathustra.datasets.sources import load_fitted_rows
+from zarathustra.drafting.baselines.network_training import has_classes
+from zarathustra.drafting.baselines.networks import INPUT, TARGET
+from zarathustra.drafting.baselines.problem import find_scale
+from zarathustra.drafting.baselines.validation import PseudoValues, score_outputs
+from zarathustra.drafting.options import Options
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_preprocessing
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound
-from zarathustra.sdk.baselines.network_training import has_classes
-from zarathustra.sdk.baselines.networks import INPUT, TARGET
-from zarathustra.sdk.baselines.problem import find_scale
-from zarathustra.sdk.baselines.validation import PseudoValues, score_outputs
 from zarathustra.sdk.competitions.creation import Encoded, build_competition
-from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.drafts import Draft
 from zarathustra.sdk.competitions.hidden_rows import encode_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.guarantees import compute_loss

@@ -12,10 +12,10 @@ from safetensors.numpy import save
 from benchmarks.models.long_models import build_language
 from tools.paths import ROOT
 from zarathustra.core.types import Seed
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import FLOAT32, FLOAT32_LARGE
 from zarathustra.legacy.torch_converter import from_adapted, from_torch
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.store.unixfs import compute_cid
 
 ROUNDS: Final = 16

@@ -22,13 +22,13 @@ import numpy as np
 from safetensors.numpy import save
 
 from zarathustra.core.types import Seed
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import FLOAT32_LARGE, parse_architecture
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.store.unixfs import compute_cid
 
 LAYERS, WIDTH, SIZE, KEYS, WIDE, VOCABULARY, LENGTH = 9, 512, 64, 4, 2, 1024, 1024

@@ -17,9 +17,9 @@ from devnet.network import Devnet
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import enter

@@ -12,10 +12,10 @@ from tests.kit.forked_cli import Command, fork_command
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra import Zarathustra
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.tickets import TicketFolder

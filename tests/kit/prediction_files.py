@@ -5,11 +5,12 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
+from zarathustra.drafting.options import Options
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import find_prediction_files
 from zarathustra.sdk.competitions.creation import build_competition
-from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.drafts import Draft
 from zarathustra.sdk.predictions.entries import Template, load_template
 
 DEADLINE = 4_000_000_000

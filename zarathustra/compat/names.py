@@ -192,24 +192,30 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.administration.deployer.provide_adapter": (
         "zarathustra.sdk.administration.deployer.find_or_deploy_adapter"
     ),
-    "zarathustra.sdk.baselines.network_training.name_layers": (
-        "zarathustra.sdk.baselines.network_training.to_named_tensors"
+    "zarathustra.drafting.baselines.network_training.name_layers": (
+        "zarathustra.drafting.baselines.network_training.to_named_tensors"
     ),
-    "zarathustra.sdk.baselines.selection.find_scale": "zarathustra.sdk.baselines.problem.find_scale",
+    "zarathustra.sdk.competitions.baseline.find_scale": "zarathustra.drafting.baselines.problem.find_scale",
     "zarathustra.sdk.competitions.creation.MANY_DUPLICATES": "zarathustra.sdk.competitions.hidden_rows.MANY_DUPLICATES",
     "zarathustra.sdk.competitions.creation.RARE_ROWS": "zarathustra.sdk.competitions.hidden_rows.RARE_ROWS",
     "zarathustra.sdk.competitions.creation.TEST_SET_IS": "zarathustra.sdk.competitions.hidden_rows.TEST_SET_IS",
     "zarathustra.sdk.competitions.creation.count_duplicates": (
         "zarathustra.sdk.competitions.hidden_rows.count_duplicates"
     ),
-    "zarathustra.sdk.competitions.creation.find_keys": "zarathustra.sdk.competitions.splitting.find_keys",
-    "zarathustra.sdk.competitions.creation.split_rows": "zarathustra.sdk.competitions.splitting.split_rows",
-    "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.sdk.baselines.validation.CONSTANT",
+    "zarathustra.sdk.competitions.creation.find_keys": "zarathustra.drafting.splitting.find_keys",
+    "zarathustra.sdk.competitions.creation.split_rows": "zarathustra.drafting.splitting.split_rows",
+    "zarathustra.sdk.competitions.drafts.BASELINES": "zarathustra.drafting.options.BASELINES",
+    "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.drafting.baselines.validation.CONSTANT",
     "zarathustra.sdk.competitions.drafts.DataFile": "zarathustra.datasets.data_file.DataFile",
-    "zarathustra.sdk.competitions.drafts.Progress": "zarathustra.sdk.baselines.validation.Progress",
-    "zarathustra.sdk.competitions.drafts.PseudoValues": "zarathustra.sdk.baselines.validation.PseudoValues",
-    "zarathustra.sdk.competitions.drafts.Validation": "zarathustra.sdk.baselines.validation.Validation",
-    "zarathustra.sdk.competitions.drafts.score_outputs": "zarathustra.sdk.baselines.validation.score_outputs",
+    "zarathustra.sdk.competitions.drafts.METRICS": "zarathustra.drafting.options.METRICS",
+    "zarathustra.sdk.competitions.drafts.Options": "zarathustra.drafting.options.Options",
+    "zarathustra.sdk.competitions.drafts.Parts": "zarathustra.drafting.parts.Parts",
+    "zarathustra.sdk.competitions.drafts.Progress": "zarathustra.drafting.baselines.validation.Progress",
+    "zarathustra.sdk.competitions.drafts.PseudoValues": "zarathustra.drafting.baselines.validation.PseudoValues",
+    "zarathustra.sdk.competitions.drafts.Validation": "zarathustra.drafting.baselines.validation.Validation",
+    "zarathustra.sdk.competitions.drafts.count_scorable_rows": "zarathustra.drafting.parts.count_scorable_rows",
+    "zarathustra.sdk.competitions.drafts.describe_scoring": "zarathustra.drafting.parts.describe_scoring",
+    "zarathustra.sdk.competitions.drafts.score_outputs": "zarathustra.drafting.baselines.validation.score_outputs",
     "zarathustra.sdk.competitions.entering.TEST_SETS": "zarathustra.sdk.competitions.local_models.TEST_SETS",
     "zarathustra.sdk.competitions.hosting.keep_test_set": "zarathustra.sdk.competitions.hosting.save_test_set_copy",
     "zarathustra.sdk.competitions.hosting.try_test_set": (
@@ -228,13 +234,11 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.converters.onnx.ops.movement.convert_one_hot": (
         "zarathustra.converters.onnx.ops.indexing.convert_one_hot"
     ),
-    "zarathustra.converters.onnx.ops.movement.mix_along": (
-        "zarathustra.converters.onnx.ops.movement.apply_linear_along"
-    ),
+    "zarathustra.converters.onnx.ops.movement.mix_along": "zarathustra.converters.onnx.ops.movement.apply_linear_along",
     "zarathustra.converters.onnx.ops.reductions.convert_arg_extremum": (
         "zarathustra.converters.onnx.ops.ranking.convert_arg_extremum"
     ),
-    "zarathustra.datasets.tables.layout.count_named": ("zarathustra.datasets.tables.layout.count_matching_columns"),
+    "zarathustra.datasets.tables.layout.count_named": "zarathustra.datasets.tables.layout.count_matching_columns",
     "zarathustra.datasets.tables.table.draw_rows": "zarathustra.datasets.tables.table.sample_row_mask",
     "zarathustra.sdk.evaluation.dry_runs.draw_often": "zarathustra.sdk.evaluation.dry_runs.repeat_evaluation",
     "zarathustra.sdk.evaluation.memorization.measure_recall": (
@@ -264,6 +268,10 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.operators.transactions.fetch_seat": (
         "zarathustra.sdk.operators.transactions.fetch_operator_set_entry"
     ),
+    "zarathustra.sdk.projects.defaults.ONES": "zarathustra.drafting.baselines.networks.ONES",
+    "zarathustra.sdk.projects.defaults.build_random_parameters": (
+        "zarathustra.drafting.baselines.networks.build_random_parameters"
+    ),
     "zarathustra.sdk.projects.documents.tidy_document": "zarathustra.sdk.projects.documents.normalize_document",
     "zarathustra.sdk.projects.download.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
     "zarathustra.sdk.projects.gates.name_data": "zarathustra.sdk.projects.gates.compute_data_digest",
@@ -273,16 +281,12 @@ RENAMED: Final[dict[str, str]] = {
     ),
     "zarathustra.sdk.projects.significance.add_level": "zarathustra.sdk.projects.significance.add_significance_level",
     "zarathustra.sdk.projects.upload_service.ANSWER_SECONDS": "zarathustra.gateways.upload_service.ANSWER_SECONDS",
-    "zarathustra.sdk.projects.upload_service.CONTENT_TOO_LARGE": (
-        "zarathustra.runtime.uploads.sender.CONTENT_TOO_LARGE"
-    ),
+    "zarathustra.sdk.projects.upload_service.CONTENT_TOO_LARGE": "zarathustra.runtime.uploads.sender.CONTENT_TOO_LARGE",
     "zarathustra.sdk.projects.upload_service.FREE_BYTES": "zarathustra.gateways.upload_service.FREE_BYTES",
     "zarathustra.sdk.projects.upload_service.KNOCK_SECONDS": "zarathustra.runtime.uploads.sender.KNOCK_SECONDS",
     "zarathustra.sdk.projects.upload_service.LAG_ATTEMPTS": "zarathustra.gateways.upload_service.LAG_ATTEMPTS",
     "zarathustra.sdk.projects.upload_service.LAG_SECONDS": "zarathustra.gateways.upload_service.LAG_SECONDS",
-    "zarathustra.sdk.projects.upload_service.MAX_ANSWER_BYTES": (
-        "zarathustra.runtime.uploads.sender.MAX_RESPONSE_BYTES"
-    ),
+    "zarathustra.sdk.projects.upload_service.MAX_ANSWER_BYTES": "zarathustra.runtime.uploads.sender.MAX_RESPONSE_BYTES",
     "zarathustra.sdk.projects.upload_service.MAX_CAUSE": "zarathustra.system.http_client.MAX_CAUSE",
     "zarathustra.sdk.projects.upload_service.DropBox": "zarathustra.sdk.projects.upload_service.UploadService",
     "zarathustra.sdk.projects.upload_service.find_drop_box": (
@@ -303,24 +307,35 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.submissions.tickets.draw_salt": "zarathustra.sdk.submissions.tickets.generate_salt",
     "zarathustra.sdk.submissions.tickets.take_bytes": "zarathustra.sdk.submissions.tickets.parse_hex_field",
     "zarathustra.sdk.submissions.tickets.take_number": "zarathustra.sdk.submissions.tickets.parse_uint_field",
-    "zarathustra.sdk.templates.public_rows.CHANNELS": "zarathustra.sdk.baselines.networks.CHANNELS",
-    "zarathustra.sdk.templates.public_rows.COMPETITION_HIDDEN": "zarathustra.sdk.baselines.networks.COMPETITION_HIDDEN",
-    "zarathustra.sdk.templates.public_rows.HIDDEN": "zarathustra.sdk.baselines.networks.HIDDEN",
-    "zarathustra.sdk.templates.public_rows.INPUT": "zarathustra.sdk.baselines.networks.INPUT",
-    "zarathustra.sdk.templates.public_rows.Layer": "zarathustra.sdk.baselines.networks.Layer",
-    "zarathustra.sdk.templates.public_rows.OUTPUT": "zarathustra.sdk.baselines.networks.OUTPUT",
-    "zarathustra.sdk.templates.public_rows.TARGET": "zarathustra.sdk.baselines.networks.TARGET",
-    "zarathustra.sdk.templates.public_rows.describe_network": "zarathustra.sdk.baselines.networks.describe_network",
-    "zarathustra.sdk.templates.public_rows.encode_document": "zarathustra.sdk.projects.documents.encode_document",
+    "zarathustra.sdk.templates.public_rows.CHANNELS": "zarathustra.drafting.baselines.networks.CHANNELS",
+    "zarathustra.sdk.templates.public_rows.COMPETITION_HIDDEN": (
+        "zarathustra.drafting.baselines.networks.COMPETITION_HIDDEN"
+    ),
+    "zarathustra.sdk.templates.public_rows.HIDDEN": "zarathustra.drafting.baselines.networks.HIDDEN",
+    "zarathustra.sdk.templates.public_rows.INPUT": "zarathustra.drafting.baselines.networks.INPUT",
+    "zarathustra.sdk.templates.public_rows.Layer": "zarathustra.drafting.baselines.networks.Layer",
+    "zarathustra.sdk.templates.public_rows.OUTPUT": "zarathustra.drafting.baselines.networks.OUTPUT",
+    "zarathustra.sdk.templates.public_rows.TARGET": "zarathustra.drafting.baselines.networks.TARGET",
+    "zarathustra.sdk.templates.public_rows.describe_network": (
+        "zarathustra.drafting.baselines.networks.describe_network"
+    ),
+    "zarathustra.sdk.templates.public_rows.encode_document": "zarathustra.formats.strict_json.encode_document",
     "zarathustra.sdk.templates.public_rows.name_project": "zarathustra.sdk.templates.public_rows.build_default_title",
-    "zarathustra.sdk.templates.texts.MANY_REPEATS": "zarathustra.sdk.competitions.texts.MANY_REPEATS",
+    "zarathustra.sdk.templates.texts.BLOCKS": "zarathustra.kinds.text.model.BLOCKS",
+    "zarathustra.sdk.templates.texts.HEADS": "zarathustra.kinds.text.model.HEADS",
+    "zarathustra.sdk.templates.texts.INPUT": "zarathustra.kinds.text.model.INPUT",
+    "zarathustra.sdk.templates.texts.LENGTH": "zarathustra.kinds.text.model.LENGTH",
+    "zarathustra.sdk.templates.texts.MANY_REPEATS": "zarathustra.kinds.text.competition.MANY_REPEATS",
     "zarathustra.sdk.templates.texts.MAX_HIDDEN_SEQUENCES": "zarathustra.datasets.splits.MAX_HIDDEN_ROWS",
-    "zarathustra.sdk.templates.texts.PASSAGE": "zarathustra.sdk.competitions.texts.PASSAGE",
-    "zarathustra.sdk.templates.texts.SAMPLED_PASSAGES": "zarathustra.sdk.competitions.texts.SAMPLED_PASSAGES",
-    "zarathustra.sdk.templates.texts.build_text_parts": "zarathustra.sdk.competitions.texts.build_text_parts",
+    "zarathustra.sdk.templates.texts.OUTPUT": "zarathustra.kinds.text.model.OUTPUT",
+    "zarathustra.sdk.templates.texts.PASSAGE": "zarathustra.kinds.text.competition.PASSAGE",
+    "zarathustra.sdk.templates.texts.SAMPLED_PASSAGES": "zarathustra.kinds.text.competition.SAMPLED_PASSAGES",
+    "zarathustra.sdk.templates.texts.SHORTEST": "zarathustra.kinds.text.model.SHORTEST",
+    "zarathustra.sdk.templates.texts.build_text_parts": "zarathustra.kinds.text.competition.build_text_parts",
+    "zarathustra.sdk.templates.texts.encode_text": "zarathustra.kinds.text.model.encode_text",
     "zarathustra.sdk.templates.texts.load_tokenizer": "zarathustra.datasets.tokens.load_tokenizer",
-    "zarathustra.sdk.templates.texts.split_text": "zarathustra.sdk.competitions.texts.split_text",
-    "zarathustra.sdk.templates.texts.warn_of_repeats": "zarathustra.sdk.competitions.texts.check_text_overlap",
+    "zarathustra.sdk.templates.texts.split_text": "zarathustra.kinds.text.competition.split_text",
+    "zarathustra.sdk.templates.texts.warn_of_repeats": "zarathustra.kinds.text.competition.check_text_overlap",
     "zarathustra.starter_kit.brief.write_gain": "zarathustra.starter_kit.brief.format_micro_gain",
     "zarathustra.starter_kit.brief.write_score": "zarathustra.starter_kit.brief.format_micro_score",
     "zarathustra.store.blocks.noticing_no_room": "zarathustra.store.blocks.translate_disk_full_errors",

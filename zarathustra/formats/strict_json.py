@@ -2,8 +2,8 @@
 
 import json
 import math
-from collections.abc import Collection
-from typing import NoReturn, cast
+from collections.abc import Collection, Mapping
+from typing import Any, NoReturn, cast
 
 from zarathustra.core.config_files import MAX_NESTING, build_object, explain_json, is_nested_too_deep, locate
 from zarathustra.core.errors import Invalid
@@ -96,3 +96,8 @@ def _parse_integer(text: str) -> int | float:
     if len(text.lstrip("-")) > MAX_INTEGER_DIGITS:
         raise NumberError(text, f"the integer has more than {MAX_INTEGER_DIGITS} digits")
     return int(text)
+
+
+def encode_document(document: Mapping[str, Any]) -> bytes:
+    """Serialize a document as JSON that is easy to read and edit by hand."""
+    return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()

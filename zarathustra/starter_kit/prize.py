@@ -16,6 +16,9 @@ OWN_ENTRY: Final = (
     "The owner knows the test set, and could win with an entry of its own. It would get nobody's work that way."
 )
 
+GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
+FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
+
 
 class Payout(NamedTuple):
     """A gain, the test score that it takes (None if unknown), and the amount that it earns at least."""

@@ -25,11 +25,11 @@ from tests.kit.sizes import sizes
 from zarathustra import Zarathustra
 from zarathustra.cli.main import main
 from zarathustra.core.errors import Invalid
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

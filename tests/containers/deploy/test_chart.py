@@ -24,7 +24,7 @@ from tests.kit.containers.release import (
 from tests.kit.containers.terminal import follow_steps, list_empty_panels, query, run, wait_until_empty
 from tests.kit.helm import CHART
 from tests.kit.signing.certificates import make_certificates
-from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project
 
 

@@ -6,8 +6,8 @@ import numpy as np
 from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import SEED, architecture, node
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.projects.defaults import build_random_parameters
 
 LENGTH, WIDTH, SIZE, VOCABULARY, ROWS = 150, 16, 4, 20, 64
 

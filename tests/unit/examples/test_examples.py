@@ -14,9 +14,9 @@ from tests.kit.scoring.artefacts import SEED
 from tests.kit.scoring.engines import score_job
 from zarathustra.core.promotion import MIN_ROUNDS, compute_gain
 from zarathustra.core.types import Ppm
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts
 from zarathustra.sdk.publishing.owner import check_artefacts
 

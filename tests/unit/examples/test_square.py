@@ -1,12 +1,12 @@
 """Tests that the files of the `square` example are consistent with each other."""
 
 from devnet.example import FOLDER, INITIAL_SEED, load_artefacts
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.work import validate_work
-from zarathustra.sdk.projects.defaults import build_random_parameters
 
 
 def test_square_example_files_are_consistent() -> None:

@@ -27,12 +27,13 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.drafting.options import BASELINES, METRICS, Options
 from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.measures import Ceilings, format_number
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.competitions.deadlines import parse_deadline
-from zarathustra.sdk.competitions.drafts import BASELINES, METRICS, NOTHING, Draft, Options
+from zarathustra.sdk.competitions.drafts import NOTHING, Draft
 from zarathustra.sdk.competitions.network_defaults import (
     adapt_options,
     check_architecture_support,

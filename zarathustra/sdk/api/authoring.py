@@ -10,20 +10,21 @@ from typing import Any
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.accounts.profiles import load_profile
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
-from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.drafts import Draft
 from zarathustra.sdk.competitions.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network, load_network
-from zarathustra.sdk.projects.guarantees import FULL_GAIN, GUARANTEED
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.starter_kit.install_source import build_install_hint
+from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
 
 
 def create_competition(  # noqa: PLR0913  (the options of `project init`)

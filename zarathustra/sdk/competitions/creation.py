@@ -11,13 +11,18 @@ from zarathustra.datasets.originals import attach_originals
 from zarathustra.datasets.sources import Table
 from zarathustra.datasets.splits import list_folds
 from zarathustra.datasets.tables.columns import CONVERTED_TO_UTC
-from zarathustra.datasets.text_columns import warn_about_unused_text
 from zarathustra.datasets.tokens import is_text_file
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, sample_rows
+from zarathustra.drafting.baselines.validation import require_useful_own_model, warn_about_useless_baseline
+from zarathustra.drafting.labels import Encoded, check_target_precision
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import Parts
 from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, Tabular, list_targets
-from zarathustra.sdk.baselines.problem import LARGE_TABLE, sample_rows
-from zarathustra.sdk.baselines.selection import train_baseline, validate_own_model
-from zarathustra.sdk.baselines.validation import require_useful_own_model, warn_about_useless_baseline
-from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft
+from zarathustra.kinds.loading import load_table_and_split_keys
+from zarathustra.kinds.sentences.recognition import warn_about_unused_text
+from zarathustra.kinds.text.competition import build_text_parts
+from zarathustra.sdk.competitions.baseline import train_baseline, validate_own_model
+from zarathustra.sdk.competitions.drafts import Draft, build_draft
 from zarathustra.sdk.competitions.hidden_rows import (
     build_problem,
     check_test_set,
@@ -26,12 +31,9 @@ from zarathustra.sdk.competitions.hidden_rows import (
     encode_leaderboard,
     encode_rows,
 )
-from zarathustra.sdk.competitions.labels import Encoded, check_target_precision
 from zarathustra.sdk.competitions.layout import lay_out_within_limits
 from zarathustra.sdk.competitions.prediction_files import build_prediction_parts
 from zarathustra.sdk.competitions.sealing import load_secrets
-from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
-from zarathustra.sdk.competitions.texts import build_text_parts
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import require_empty
 from zarathustra.sdk.templates.folders import write_competition

@@ -1,4 +1,4 @@
-"""An unpublished competition: the owner's options, its files, and estimates of what entries would earn."""
+"""An unpublished competition: its files, its prize, and estimates of what entries would earn."""
 
 import json
 from collections.abc import Callable, Mapping, Sequence
@@ -6,49 +6,35 @@ from dataclasses import dataclass, field
 from decimal import Context, Decimal
 from functools import partial
 from math import sqrt
-from pathlib import Path
 from statistics import stdev
 from typing import Any, Final
 
-from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
-from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
-from zarathustra.core.competition import MAX_SLOTS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, Token, format_ether
 from zarathustra.core.formatting.rows import format_rows
-from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
-from zarathustra.datasets.data_file import DataFile
+from zarathustra.drafting.baselines.validation import Validation
+from zarathustra.drafting.options import LICENCE, Options, Secrets
+from zarathustra.drafting.parts import Parts
 from zarathustra.formats import metrics
-from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
+from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import Measure, describe_evaluator
-from zarathustra.formats.metadata import MAX_TITLE, RELEASE_KEY, link_preprocessing, set_leaderboard
-from zarathustra.formats.preprocessing import DataLink, Preprocessing, encode_preprocessing
+from zarathustra.formats.metadata import RELEASE_KEY, link_preprocessing, set_leaderboard
+from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
+from zarathustra.formats.strict_json import encode_document
 from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
-from zarathustra.formats.work import count_max_rows
 from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
-from zarathustra.sdk.baselines.validation import Progress, Validation
 from zarathustra.sdk.competitions.flooding import MEDIAN_DEVIATIONS, estimate_luck
-from zarathustra.sdk.competitions.labels import Encoded
 from zarathustra.sdk.competitions.margins import choose_margin, describe_entry_rules, warn_about_bots, warn_about_copies
-from zarathustra.sdk.competitions.sealing import Secrets, seal_leaderboard
-from zarathustra.sdk.network.config import LEGACY_ENGINES
+from zarathustra.sdk.competitions.sealing import seal_leaderboard
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee, describe_coverage
-from zarathustra.sdk.projects.guarantees import (
-    FULL_GAIN,
-    GUARANTEED,
-    MIN_FULL_GAIN,
-    GuaranteedPrize,
-    compute_loss,
-    derive_prize,
-)
+from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, GuaranteedPrize, compute_loss, derive_prize
 from zarathustra.sdk.projects.prizes import (
     MAX_REWARD,
     Prize,
@@ -61,14 +47,7 @@ from zarathustra.sdk.projects.prizes import (
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
-# The values of --metric, and their names in an evaluator.
-METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model} | {
-    metrics.MEAN_ACCURACY: "accuracy"
-}
-BASELINES: Final = ("best", "linear")
-IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
 FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven
-LICENCE: Final = "Apache-2.0"
 NOTHING: Final = GuaranteedPrize(Wei(0), Wei(0), Wei(1))  # the prize of a class
 NO_PRIZE: Final = (
     "Without --prize, only a statistically proven gain is paid, and often nobody wins. With --prize '2 ETH', the best "
@@ -76,132 +55,6 @@ NO_PRIZE: Final = (
 )
 
 Offer = tuple[Prize | GuaranteedPrize, bytes, list[str]]  # the reward rule, the text of terms.toml, and warnings
-
-
-@dataclass(frozen=True, kw_only=True)
-class Options:
-    """The options of `project init` for a competition. `deadline` is in Unix seconds.
-
-    `holdout` is the fraction of rows to hide as the test set. It may be 1 only in a follow-up competition, which
-    inherits its training data. `metric` is a key of METRICS, and is chosen from the target by default. `baseline` is
-    "best" or "linear". `block_seconds` is the chain's block time.
-
-    `other_targets` are further columns to predict, `weight` is the column with each row's weight, and `positive_class`
-    names the class that a metric such as binary F1 is about.
-
-    A competition on a table, sentences or images accepts models of any architecture, unless `is_fixed` is set. `model`
-    is the owner's own baseline, in any form that `import_model` accepts. `tokenizer` is a file, a folder, or a model's
-    name on Hugging Face. `image_size` is the side to which a folder's images are resized.
-
-    With a `solution`, a table of hidden labels by `id_column`, entries are files of predictions. The data is then
-    published as it is, `links` name more of it, and `model` is a table of the owner's predictions.
-
-    `engines` lists the network's scoring engines. A fixed architecture uses the engine `float32` if that is listed.
-
-    `prize` is an amount of `token`, such as "2 ETH". The winner gets its share `guaranteed` for any gain, and all of it
-    for removing the share `full_gain` of the baseline's loss. Without a `prize`, only a proven gain is paid. `min_fee`
-    is the network's minimum fee in `token`, and `formats` are those that its operators have enabled. `licence` is that
-    of the winning model: by default Apache-2.0, or the last round's.
-
-    With `is_invited`, entrants need a join code, and `entries` of their models count. Without a `prize`, that is a
-    class, which pays nothing. `secrets` are random by default. `gas` is the network's gas price, if known.
-    """
-
-    deadline: int
-    holdout: float = 0.3
-    target: str | None = None
-    group: str | None = None
-    time: str | None = None
-    other_targets: Sequence[str] = ()
-    weight: str | None = None
-    metric: str | None = None
-    positive_class: str | None = None
-    baseline: str = "best"
-    model: Any = None
-    is_fixed: bool = False
-    has_classes: bool = False
-    dropped: Sequence[str] = ()
-    decimal: str | None = None
-    tokenizer: Path | None = None
-    image_size: int | None = None
-    drop_box: str = ""
-    prize: str | None = None
-    guaranteed: float = GUARANTEED
-    full_gain: float = FULL_GAIN
-    licence: str | None = None
-    token: Token = ETH
-    min_fee: Wei = DeploymentParameters.coin_min_fee
-    formats: Sequence[str] = ()
-    engines: Sequence[str] = LEGACY_ENGINES
-    block_seconds: float = ETHEREUM_BLOCK_SECONDS
-    solution: Any = None
-    id_column: str = "id"
-    links: Sequence[DataLink] = ()
-    is_invited: bool = False
-    entries: int = 1
-    secrets: Secrets | None = None
-    progress: Progress = lambda _step: None
-    gas: GasQuote | None = None
-
-    def __post_init__(self) -> None:
-        rules = (
-            (0 < self.holdout <= 1, "--holdout is the share of rows to hide, such as 0.3"),
-            (self.deadline > 0, "a competition needs a --deadline"),
-            (self.group is None or self.time is None, "--group and --time cannot be combined"),
-            (self.metric in (None, *METRICS), f"--metric must be one of {', '.join(METRICS)}"),
-            (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
-            (self.model is None or self.baseline == "best", "--model is the baseline, so leave out --baseline"),
-            (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),
-            (self.prize is None or isinstance(self.prize, str), "--prize needs a unit, as in '2 ETH' or '5000 USDC'"),
-            (_is_share(self.guaranteed), "--guaranteed is a share of the prize from 0 to 1, such as 0.5"),
-            (
-                _is_share(self.full_gain) and self.full_gain > 0,
-                "--full-gain is a share above 0 and up to 1, such as 0.1",
-            ),
-            (
-                self.prize is not None or (self.guaranteed, self.full_gain) == (GUARANTEED, FULL_GAIN),
-                "--guaranteed and --full-gain need a --prize",
-            ),
-            (self.solution is not None or not self.links, "--link needs --predictions"),
-            (
-                self.solution is None or not (self.dropped or self.tokenizer),
-                "with a solution, you split the data yourself: leave out --drop and --tokenizer",
-            ),
-            (
-                self.image_size is None or (type(self.image_size) is int and self.image_size in IMAGE_SIDES),
-                f"--image-size is a side of {IMAGE_SIDES[0]} to {IMAGE_SIDES[-1]} pixels. For larger photos, use "
-                "--predictions",
-            ),
-            (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
-            (isinstance(self.is_invited, bool), "invited is True or False"),
-            (type(self.entries) is int and 1 <= self.entries <= MAX_SLOTS, f"--entries is 1 or {MAX_SLOTS}"),
-            (self.is_invited or self.entries == 1, "--entries needs --invited"),
-        )
-        if problems := [problem for is_fine, problem in rules if not is_fine]:
-            raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
-
-    @property
-    def is_plain_gain(self) -> bool:
-        """Whether entries are compared by their scores, and not by their proven gains."""
-        return self.prize is not None or self.is_invited
-
-    @property
-    def has_leaderboard(self) -> bool:
-        """Whether to set rows aside for a public leaderboard. A ranking by score says little about proven gains."""
-        return self.is_plain_gain
-
-    @property
-    def invited_entries(self) -> int:
-        return self.entries if self.is_invited else 0
-
-
-def _is_share(value: object) -> bool:
-    """Return whether a value is a number from 0 to 1 with at most the six decimals that `terms.toml` allows."""
-    return isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value == round(value, 6) <= 1
-
-
-def _is_name(text: str) -> bool:
-    return isinstance(text, str) and text.isprintable() and 0 < len(text.strip()) <= MAX_TITLE
 
 
 @dataclass(frozen=True)
@@ -270,45 +123,6 @@ class Draft:
             rows = f"{measure.test_rows:,} rows"
             text += f" The test set has only {rows}: a smaller gain earns nothing, even if it is real."
         return f"{text} {self.validation.remark}".strip() + f"\n{NO_PRIZE}"
-
-
-@dataclass(frozen=True, kw_only=True)
-class Parts:
-    """The files of a competition that are built differently for tables, images and text, such as model and test set."""
-
-    architecture: bytes
-    baseline: bytes
-    evaluator: Mapping[str, Any]
-    metadata: bytes
-    preprocessing: Preprocessing
-    training: DataFile
-    test_set: DataFile
-    validation: Validation
-    notes: Mapping[str, str]
-    warnings: Sequence[str] = ()
-    base: bytes = b""
-    leaderboard: Encoded | None = None  # the rows of the public leaderboard, with their labels
-    attachments: Mapping[str, bytes] = field(default_factory=dict)  # the files that `preprocessing` names
-
-
-def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a competition's evaluator document (`evaluator/2`), with placeholders for the CID and the row counts."""
-    return {
-        "format": FORMAT,
-        "data": {"cid": compute_cid(b""), "rows": MIN_ROWS, **data},
-        "holdout": {"rows": MIN_ROWS, "codec": "raw"},
-        "inputs": {name: {"generator": "data"}},
-        **goal,
-    }
-
-
-def count_scorable_rows(architecture: bytes, evaluator: Mapping[str, Any], *, rows: int, row_bytes: int) -> int:
-    """Return the maximum number of test rows that a competition's size and compute limits allow.
-
-    `rows` is the number of training rows, and `row_bytes` is the size of one row.
-    """
-    described = {**evaluator, "data": {**evaluator["data"], "rows": max(rows, MIN_ROWS)}}
-    return count_max_rows(architecture, encode_document(described), row_bytes=row_bytes)
 
 
 def build_draft(parts: Parts, options: Options) -> Draft:

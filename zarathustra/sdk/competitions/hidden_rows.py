@@ -9,6 +9,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import format_count, take_rows
+from zarathustra.drafting.baselines.objectives import fit_constant
+from zarathustra.drafting.baselines.problem import Folds, Problem, find_scale
+from zarathustra.drafting.baselines.validation import Validation, score_outputs
+from zarathustra.drafting.labels import Encoded, attach_labels
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.splitting import describe_split
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.metadata import clean_text
@@ -23,14 +29,8 @@ from zarathustra.formats.preprocessing import (
     count_unseen,
     match_categories,
 )
+from zarathustra.formats.strict_json import encode_document
 from zarathustra.scoring.holdout import OUT_OF_RANGE
-from zarathustra.sdk.baselines.objectives import fit_constant
-from zarathustra.sdk.baselines.problem import Folds, Problem, find_scale
-from zarathustra.sdk.baselines.validation import Validation, score_outputs
-from zarathustra.sdk.competitions.drafts import Options
-from zarathustra.sdk.competitions.labels import Encoded, attach_labels
-from zarathustra.sdk.competitions.splitting import describe_split
-from zarathustra.sdk.projects.documents import encode_document
 
 TEST_SET_IS: Final = "The hidden test set is"
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported

@@ -22,9 +22,22 @@ from zarathustra.datasets.sources import Table
 from zarathustra.datasets.splits import Split
 from zarathustra.datasets.tables.table import find_column, fold_name
 from zarathustra.datasets.tokens import read_tokenizer
+from zarathustra.drafting.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
+from zarathustra.drafting.labels import (
+    Encoded,
+    attach_labels,
+    choose_group_name,
+    encode_targets,
+    number_groups,
+    select_complete_rows,
+)
+from zarathustra.drafting.metric_choice import choose_scoring
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import count_scorable_rows, describe_scoring, measure_target_scale
+from zarathustra.drafting.splitting import require_training_rows, split_rows
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.holdout import MAX_ROWS
-from zarathustra.formats.open_architecture import MAX_SCALE, MIN_SCALE, Output
+from zarathustra.formats.open_architecture import Output
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
@@ -36,19 +49,7 @@ from zarathustra.formats.preprocessing import (
     is_unscaled,
     match_categories,
 )
-from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
-from zarathustra.sdk.competitions.drafts import Options, count_scorable_rows, describe_scoring
-from zarathustra.sdk.competitions.labels import (
-    Encoded,
-    attach_labels,
-    choose_group_name,
-    encode_targets,
-    number_groups,
-    select_complete_rows,
-)
-from zarathustra.sdk.competitions.metric_choice import choose_scoring
 from zarathustra.sdk.competitions.split_seed import choose_seed
-from zarathustra.sdk.competitions.splitting import require_training_rows, split_rows
 from zarathustra.sdk.templates.ceilings import (
     describe_open_architecture,
     describe_pretrained_architecture,
@@ -181,14 +182,3 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
         return architecture, b""
     options.progress("importing your model")
     return import_own_model(options.model, architecture, rows=training.inputs, preprocessing=fitted, targets=targets)
-
-
-def measure_target_scale(targets: Array) -> float:
-    """Return the scale by which regression errors are divided: normally the target's standard deviation.
-
-    The scale is at least 1/100,000 of the largest absolute target, so that no scaled target is clipped.
-    """
-    scale = float(f"{max(targets.std(axis=0, dtype=np.float64).mean(), np.abs(targets).max() / 1e5):.3g}")
-    if not MIN_SCALE <= scale <= MAX_SCALE:
-        raise Invalid(Reason.BAD_DATA, f"the target's standard deviation, {scale:g}, is too extreme: change its unit")
-    return scale

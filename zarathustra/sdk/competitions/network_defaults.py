@@ -12,13 +12,14 @@ from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, Wei
+from zarathustra.drafting.options import Options
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT, OPEN_FORMATS
 from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_open_formats
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
-from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.drafts import Draft
 from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, get_newest_release
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network

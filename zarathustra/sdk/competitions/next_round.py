@@ -24,6 +24,12 @@ from zarathustra.datasets.sources import Kind, is_image_folder, load_fitted_rows
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.text_files import load_text_files
 from zarathustra.datasets.tokens import load_tokens
+from zarathustra.drafting.baselines.networks import INPUT, TARGET
+from zarathustra.drafting.baselines.validation import PseudoValues, Validation
+from zarathustra.drafting.labels import Encoded, number_groups, select_complete_rows, to_encoded
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import Parts, count_scorable_rows
+from zarathustra.drafting.splitting import find_keys, split_rows
 from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
@@ -51,16 +57,16 @@ from zarathustra.formats.preprocessing import (
     match_categories,
     parse_preprocessing,
 )
-from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.strict_json import encode_document, parse_object
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.kinds.text.baseline import validate_counts
+from zarathustra.kinds.text.competition import check_text_overlap, split_text
+from zarathustra.kinds.text.model import encode_text
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
-from zarathustra.sdk.baselines.bigrams import validate_counts
-from zarathustra.sdk.baselines.networks import INPUT, TARGET
-from zarathustra.sdk.baselines.selection import validate_references
-from zarathustra.sdk.baselines.validation import PseudoValues, Validation
+from zarathustra.sdk.competitions.baseline import validate_references
 from zarathustra.sdk.competitions.creation import write_draft
-from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
+from zarathustra.sdk.competitions.drafts import Draft, build_draft
 from zarathustra.sdk.competitions.hidden_rows import (
     TEST_SET_IS,
     build_problem,
@@ -71,21 +77,16 @@ from zarathustra.sdk.competitions.hidden_rows import (
     encode_leaderboard,
     encode_rows,
 )
-from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
 from zarathustra.sdk.competitions.leaderboard_rows import append_leaderboard_rows
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.competitions.split_seed import choose_seed
-from zarathustra.sdk.competitions.splitting import find_keys, split_rows
-from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects import folder as files
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.templates.ceilings import upgrade_ops
 from zarathustra.sdk.templates.folders import upgrade_engine
-from zarathustra.sdk.templates.texts import encode_text
 from zarathustra.starter_kit.table import GROUP, WEIGHT
 
 MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction

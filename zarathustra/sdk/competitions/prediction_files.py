@@ -17,6 +17,14 @@ from zarathustra.datasets.splits import (
     MIN_LEADERBOARD_ROWS,
 )
 from zarathustra.datasets.tables.table import RawTable
+from zarathustra.drafting.baselines.objectives import fit_constant_value
+from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
+from zarathustra.drafting.labels import Encoded, check_target_precision, number_groups, select_complete_rows
+from zarathustra.drafting.metric_choice import choose_scoring, put_positive_class_last
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import Parts, count_scorable_rows, describe_scoring, measure_target_scale
+from zarathustra.drafting.splitting import describe_split, find_keys
+from zarathustra.drafting.titles import build_title
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text
@@ -31,14 +39,8 @@ from zarathustra.formats.preprocessing import (
     parse_preprocessing,
 )
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION
+from zarathustra.formats.strict_json import encode_document
 from zarathustra.scoring.holdout import OUT_OF_RANGE
-from zarathustra.sdk.baselines.objectives import fit_constant_value
-from zarathustra.sdk.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
-from zarathustra.sdk.competitions.drafts import Options, Parts, count_scorable_rows, describe_scoring
-from zarathustra.sdk.competitions.labels import Encoded, check_target_precision, number_groups, select_complete_rows
-from zarathustra.sdk.competitions.layout import measure_target_scale
-from zarathustra.sdk.competitions.metric_choice import choose_scoring, put_positive_class_last
-from zarathustra.sdk.competitions.splitting import describe_split, find_keys
 from zarathustra.sdk.predictions.board_split import split_solution, warn_about_shared_groups
 from zarathustra.sdk.predictions.data_folder import list_data_files, pack_data_files
 from zarathustra.sdk.predictions.entries import Template, read_predictions, write_sample
@@ -53,8 +55,6 @@ from zarathustra.sdk.predictions.lookup import (
 from zarathustra.sdk.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.sdk.predictions.solution import PUBLIC, Solution, read_solution
 from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
-from zarathustra.sdk.projects.documents import encode_document
-from zarathustra.sdk.templates.titles import build_title
 from zarathustra.starter_kit.predictions import PROMISE, Form, describe_columns
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.store.unixfs import compute_cid

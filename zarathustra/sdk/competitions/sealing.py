@@ -1,10 +1,9 @@
 """The secrets that keep a competition's public hashes and row order from revealing hidden labels."""
 
 import hashlib
-import secrets
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -12,28 +11,18 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.drafting.options import Secrets
 from zarathustra.files.arrays import decode_arrays, encode_data_set
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.metadata import LeaderboardSplit
 from zarathustra.formats.preprocessing import Array
-from zarathustra.formats.release_key import KeyPair, find_key_pair, generate_key_pair
+from zarathustra.formats.release_key import find_key_pair
 from zarathustra.formats.tensor_file import add_metadata, read_metadata
 from zarathustra.sdk.projects.folder import locate_leaderboard_labels, locate_test_set
 from zarathustra.starter_kit.table import INPUT
 from zarathustra.store.unixfs import compute_cid
 
 SALT: Final = "salt"
-
-
-@dataclass(frozen=True)
-class Secrets:
-    """The random values in a competition's two secret files. Without them, anybody could test guesses against a hash.
-
-    They are independent, because a relayer gets the leaderboard's labels and must not learn the release key.
-    """
-
-    release_key: KeyPair = field(default_factory=generate_key_pair)
-    labels_salt: str = field(default_factory=secrets.token_hex, repr=False)
 
 
 def load_secrets(folder: Path) -> Secrets:

@@ -12,12 +12,12 @@ import numpy as np
 from numpy.typing import NDArray
 from safetensors.numpy import load, save
 
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.model_file import GRAPH_KEY, encode_model
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
 from zarathustra.formats.tensor_file import read_metadata
-from zarathustra.sdk.projects.defaults import build_random_parameters
 
 NEIGHBOUR: Final = "neighbour"  # the baseline with slightly perturbed weights
 SHIFT: Final = 0.1  # relative size of that perturbation

@@ -34,10 +34,10 @@ from zarathustra.formats.preprocessing import (
     list_features,
     list_targets,
 )
+from zarathustra.kinds.sentences.export import export_tokenizer
+from zarathustra.kinds.sentences.inputs import read_sentences
+from zarathustra.kinds.table.category_counts import count_categories
 from zarathustra.scoring.engines import Graph, build_graph
-from zarathustra.sdk.inference.category_counts import count_categories
-from zarathustra.sdk.inference.sentences import read_sentences
-from zarathustra.sdk.inference.tokenizer_export import export_tokenizer
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels

@@ -13,8 +13,8 @@ from zarathustra.datasets.batches import BATCH_BYTES, NeedsWholeTable, ReadBatch
 from zarathustra.datasets.containers import DAMAGE
 from zarathustra.datasets.sources import is_parquet, parse_fitted_rows
 from zarathustra.formats.preprocessing import Tabular
+from zarathustra.kinds.table.category_counts import CategoryCounts, count_categories
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.inference.category_counts import CategoryCounts, count_categories
 from zarathustra.sdk.inference.predictor import Predictor, format_csv, predict_columns
 from zarathustra.system.threads import count_cores
 

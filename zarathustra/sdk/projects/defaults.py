@@ -1,21 +1,14 @@
-"""Defaults for a new project: untrained weights, and the time and the fee that operators get for an evaluation."""
+"""Defaults for a new project: the time and the fee that operators get for an evaluation."""
 
-from math import ceil, prod, sqrt
+from math import ceil
 from typing import Final
-
-import numpy as np
-from numpy.typing import NDArray
-from safetensors.numpy import save
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.formatting.amounts import WEI_PER_ETHER
 from zarathustra.core.types import Wei
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
-from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.work import Effort, compute_work
 
-ONES: Final = ("weight", "running_var")  # 1-D tensors with these names belong to normalization layers, and start at 1
 MIN_ATTEMPT_BLOCKS: Final = 30
 MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
 # An attempt scores two models, twice in sequence. This rate allows for a busy core that runs at a tenth of the speed
@@ -23,16 +16,6 @@ MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
 WORK_PER_SECOND: Final = 4_000_000_000 // 4
 FEE: Final = Wei(WEI_PER_ETHER // 20)
 WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
-
-
-def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
-    """Build untrained weights: normal with standard deviation `scale`/√fan-in, zero biases and identity norms.
-
-    Raises Invalid if the architecture is malformed.
-    """
-    random = np.random.Generator(np.random.Philox(seed))
-    tensors = parse_architecture(architecture).tensors
-    return bytes(save({name: _initialize_tensor(random, spec, scale) for name, spec in tensors.items()}))
 
 
 def count_attempt_blocks(
@@ -57,8 +40,3 @@ def compute_scoring_work(architecture: bytes, *, samples: int, rounds: int) -> i
     """Return the estimated compute for scoring one model. For an open architecture, it assumes the compute limit."""
     parsed = parse_any_architecture(architecture)
     return compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
-
-
-def _initialize_tensor(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:
-    values = random.standard_normal(spec.shape) * scale / sqrt(prod(spec.shape[1:]))
-    return np.full(spec.shape, spec.name in ONES, np.float32) if len(spec.shape) == 1 else values.astype(np.float32)

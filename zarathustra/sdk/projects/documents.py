@@ -82,8 +82,3 @@ def _iter_values(value: Any) -> Iterator[tuple[type, Any]]:
             yield from _iter_values(one)
     else:
         yield type(value), value
-
-
-def encode_document(document: Mapping[str, Any]) -> bytes:
-    """Serialize a document as JSON that is easy to read and edit by hand."""
-    return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()

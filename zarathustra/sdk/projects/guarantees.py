@@ -20,8 +20,6 @@ from zarathustra.formats.measures import Measure
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.starter_kit.prize import ANY_GAIN, Prize
 
-GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
-FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
 MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
 MAX_RATE_ERROR: Final = Fraction(1, 10)  # how much earlier the rounded rate may reach the whole prize
 

@@ -30,8 +30,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.projects.definition import GuessedToken, Terms
-from zarathustra.sdk.projects.guarantees import FULL_GAIN, GUARANTEED, compute_min_bond, derive_prize
-from zarathustra.starter_kit.prize import ANY_GAIN
+from zarathustra.sdk.projects.guarantees import compute_min_bond, derive_prize
+from zarathustra.starter_kit.prize import ANY_GAIN, FULL_GAIN, GUARANTEED
 
 MAX_ALPHA_PPM: Final = 499_999
 MIN_QUORUM_BPS: Final = 6_600

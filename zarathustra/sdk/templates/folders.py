@@ -13,6 +13,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.legacy import find_leak
@@ -23,7 +24,7 @@ from zarathustra.formats.metrics import Task
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
 from zarathustra.sdk.network.config import LEGACY_ENGINES
-from zarathustra.sdk.projects.defaults import build_random_parameters, count_attempt_blocks
+from zarathustra.sdk.projects.defaults import count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import normalize_document, read_document
 from zarathustra.sdk.projects.folder import (

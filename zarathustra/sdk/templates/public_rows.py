@@ -14,6 +14,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, Micro
 from zarathustra.datasets.features import Features, format_count
 from zarathustra.datasets.sources import Table
+from zarathustra.drafting.baselines.networks import INPUT, OUTPUT, TARGET, build_random_parameters, describe_network
+from zarathustra.drafting.titles import build_title
 from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
@@ -21,12 +23,9 @@ from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
 from zarathustra.formats.preprocessing import RawPreprocessing, SentencePreprocessing, encode_preprocessing
-from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
+from zarathustra.formats.strict_json import encode_document
 from zarathustra.sdk.evaluation.memorization import MAX_GAIN, measure_memorization
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.documents import encode_document
-from zarathustra.sdk.templates.titles import build_title
 from zarathustra.starter_kit.problem import describe_problem
 from zarathustra.store.unixfs import compute_cid
 

@@ -25,6 +25,7 @@ from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import OperatorId, ProjectId, SubmissionIndex
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
@@ -38,7 +39,6 @@ from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, build_client, open_client, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFile, dump_network, parse_network_file
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.folder import CHAMPION, METADATA
 from zarathustra.sdk.publishing.owner import change_metadata, publish_project

@@ -25,11 +25,11 @@ from zarathustra.chain.nodes.web3_provider import FailoverProvider
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.api import Zarathustra
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -20,10 +20,10 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.upload_service import find_project_upload_service
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -29,8 +29,8 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.turn import Action, choose_action
 from zarathustra.core.types import Cid, SubmissionIndex
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, show
 from zarathustra.sdk.submissions.signed_reveals import send_reveal, sign_reveal
 from zarathustra.sdk.submissions.tickets import Ticket

@@ -25,9 +25,9 @@ from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, Wei
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.accounts.payment_journal import PaymentFolder
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project, top_up
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -25,9 +25,9 @@ from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.tickets import parse_ticket

@@ -16,14 +16,14 @@ from tests.kit.tables import write_credit_table
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import parse_amount
+from zarathustra.drafting.baselines.network_training import Training, embed_linear, fit_linear, run_layers, train_mlp
+from zarathustra.drafting.options import Secrets
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import list_features, parse_preprocessing
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.baselines.network_training import Training, embed_linear, fit_linear, run_layers, train_mlp
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
-from zarathustra.sdk.competitions.sealing import Secrets
 from zarathustra.sdk.evaluation.holdout import score_test_set, validate_test_set
 from zarathustra.sdk.projects.folder import UNFINISHED, load_artefacts, locate_test_set
 from zarathustra.sdk.publishing.owner import check_artefacts

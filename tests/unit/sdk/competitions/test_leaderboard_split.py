@@ -12,11 +12,11 @@ from safetensors.numpy import load
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.splits import MAX_HIDDEN_ROWS, Split
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.splitting import split_rows
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.relaying.public_split import load_public_split
-from zarathustra.sdk.competitions.drafts import Options
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
-from zarathustra.sdk.competitions.splitting import split_rows
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.store.unixfs import compute_cid
 

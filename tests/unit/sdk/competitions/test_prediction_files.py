@@ -12,14 +12,13 @@ from sklearn import metrics
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.tables import arrow_files
+from zarathustra.drafting.options import Options, Secrets
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.formats.archives import list_archive
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.preprocessing import DataLink, find_prediction_files
 from zarathustra.sdk.competitions import prediction_files
 from zarathustra.sdk.competitions.creation import init_competition
-from zarathustra.sdk.competitions.drafts import Options
-from zarathustra.sdk.competitions.sealing import Secrets
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.predictions.data_folder import list_data_files

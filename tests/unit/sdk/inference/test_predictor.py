@@ -18,6 +18,7 @@ from tests.kit.scoring.adapters import ADAPTED, BASE, build_adapter
 from tests.kit.scoring.artefacts import architecture, node
 from tests.kit.scoring.languages import LENGTH, VOCABULARY, language_job
 from zarathustra.core.errors import Invalid
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import (
@@ -35,7 +36,6 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.predictor import Predictions, Predictor
-from zarathustra.sdk.projects.defaults import build_random_parameters
 
 PRICE = Target("price", mean=300_000.0, scale=100_000.0)
 GRADE = Target("grade", ("bad", "fair, or so", "très bon"))

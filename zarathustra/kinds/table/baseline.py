@@ -18,20 +18,20 @@ from zarathustra.converters import import_model
 from zarathustra.converters.arithmetic import to_value
 from zarathustra.converters.builder import declare_input, write_model
 from zarathustra.datasets.features import Rows
-from zarathustra.formats.metrics import Objective, get_metric
-from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Array, RawColumn, RawPreprocessing
-from zarathustra.sdk.baselines.calendar_columns import list_calendar_steps
-from zarathustra.sdk.baselines.network_training import THREADS
-from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
-from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
-from zarathustra.sdk.baselines.sklearn_models import (
+from zarathustra.drafting.baselines.calendar_columns import list_calendar_steps
+from zarathustra.drafting.baselines.network_training import THREADS
+from zarathustra.drafting.baselines.objectives import fit_constant, prepare_target
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem
+from zarathustra.drafting.baselines.sklearn_models import (
     find_best_round,
     fit_boosted_trees,
     fit_linear_pipeline,
     predict_outputs,
 )
-from zarathustra.sdk.baselines.validation import BOOSTED, CONSTANT, LINEAR, UNTUNED
+from zarathustra.drafting.baselines.validation import BOOSTED, CONSTANT, LINEAR, UNTUNED
+from zarathustra.formats.metrics import Objective, get_metric
+from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.preprocessing import Array, RawColumn, RawPreprocessing
 from zarathustra.system.threads import count_cores, run_in_background
 
 # These limits keep `project init` to seconds for most tables, and to about two minutes for a million rows. A cell is

@@ -1,4 +1,4 @@
-"""Unigram and bigram baselines for text projects, encoded as weights of the transformer in `texts.py`."""
+"""Unigram and bigram baselines for text projects, encoded as weights of the transformer in `model.py`."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -6,9 +6,9 @@ from typing import Final
 import numpy as np
 from safetensors.numpy import load, save
 
+from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
 from zarathustra.formats.preprocessing import Array, TextPreprocessing
-from zarathustra.sdk.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
-from zarathustra.sdk.projects.defaults import build_random_parameters
 
 EMBEDDING, WEIGHT, BIAS = "tokens.weight", "logits.weight", "logits.bias"
 WIDTH: Final = 128  # the transformer's hidden size

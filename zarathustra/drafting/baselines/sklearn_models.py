@@ -13,12 +13,12 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import MinMaxScaler, OneHotEncoder, StandardScaler
 
 from zarathustra.datasets.features import MAX_FREQUENT
+from zarathustra.drafting.baselines.calendar_columns import list_calendar_steps
+from zarathustra.drafting.baselines.network_training import ABSENT_LOGIT, has_classes
+from zarathustra.drafting.baselines.objectives import MEDIAN_OBJECTIVES
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, RawPreprocessing
-from zarathustra.sdk.baselines.calendar_columns import list_calendar_steps
-from zarathustra.sdk.baselines.network_training import ABSENT_LOGIT, has_classes
-from zarathustra.sdk.baselines.objectives import MEDIAN_OBJECTIVES
-from zarathustra.sdk.baselines.problem import LARGE_TABLE, sample_rows
 
 MAX_TREE_CATEGORIES: Final = 255  # scikit-learn's limit; rarer ones count as missing
 # scikit-learn's early stopping makes a stratified split, which fails on a class with one row.

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 from sklearn.metrics import mean_absolute_percentage_error
 
+from zarathustra.drafting.baselines.objectives import fit_constant
+from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.sdk.baselines.objectives import fit_constant
-from zarathustra.sdk.baselines.problem import Problem
 
 
 def test_no_constant_has_a_lower_mape_on_a_skewed_target() -> None:

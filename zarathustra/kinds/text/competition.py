@@ -10,14 +10,15 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.splits import count_hidden_rows
 from zarathustra.datasets.tokens import load_tokens
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import Parts, count_scorable_rows, describe_scoring
 from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, TextPreprocessing
+from zarathustra.formats.strict_json import encode_document
 from zarathustra.formats.versions import EVALUATOR_4
-from zarathustra.sdk.baselines.bigrams import build_bigram_baseline
-from zarathustra.sdk.competitions.drafts import Options, Parts, count_scorable_rows, describe_scoring
-from zarathustra.sdk.projects.documents import encode_document
-from zarathustra.sdk.templates.texts import (
+from zarathustra.kinds.text.baseline import build_bigram_baseline
+from zarathustra.kinds.text.model import (
     INPUT,
     build_metric_fields,
     choose_sequence_length,

@@ -7,9 +7,9 @@ from typing import Final
 import numpy as np
 
 from zarathustra.datasets.features import Rows
+from zarathustra.drafting.baselines.validation import PseudoValues, score_outputs
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.preprocessing import Array, Supervised, list_targets
-from zarathustra.sdk.baselines.validation import PseudoValues, score_outputs
 
 LARGE_TABLE: Final = 50_000  # rows; up to here, every step of the comparison uses all rows
 

@@ -25,14 +25,14 @@ from zarathustra.cli.owner.predict import export
 from zarathustra.converters.encoders import find_labels, validate_encoder
 from zarathustra.datasets.sentences import fit_sentences
 from zarathustra.datasets.sources import load_table
-from zarathustra.datasets.text_columns import select_sentences
+from zarathustra.drafting.options import Secrets
+from zarathustra.drafting.parts import count_scorable_rows, describe_scoring
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output
 from zarathustra.formats.preprocessing import Target, encode_preprocessing, parse_preprocessing
+from zarathustra.kinds.sentences.recognition import select_sentences
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
-from zarathustra.sdk.competitions.drafts import count_scorable_rows, describe_scoring
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
-from zarathustra.sdk.competitions.sealing import Secrets
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 

@@ -11,13 +11,13 @@ import pytest
 
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
+from zarathustra.drafting.baselines.objectives import fit_constant
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.sdk.baselines import table_candidates
-from zarathustra.sdk.baselines.objectives import fit_constant
-from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
-from zarathustra.sdk.baselines.selection import train_baseline
+from zarathustra.kinds.table import baseline as table_candidates
+from zarathustra.sdk.competitions.baseline import train_baseline
 from zarathustra.sdk.evaluation.preflight import run_competition_preflight
 from zarathustra.sdk.publishing.folders import load_project
 

@@ -14,9 +14,9 @@ from zarathustra.converters.builder import Value, apply, declare_input
 from zarathustra.converters.running import Runner
 from zarathustra.converters.shaping import concatenate
 from zarathustra.datasets.features import Rows
+from zarathustra.drafting.baselines.problem import Problem, sample_rows
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.baselines.problem import Problem, sample_rows
 
 SIDE: Final = 32  # larger images are shrunk by a whole factor, but not below this
 KERNEL: Final = 5

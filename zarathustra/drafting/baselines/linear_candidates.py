@@ -10,14 +10,14 @@ from sklearn.linear_model import LogisticRegression, Ridge
 from zarathustra.converters.arithmetic import affine, clip, elementwise, to_value
 from zarathustra.converters.builder import Value, declare_input, write_model
 from zarathustra.datasets.features import Rows
+from zarathustra.drafting.baselines.network_training import compute_loss, expand_to_all_classes, has_classes
+from zarathustra.drafting.baselines.objectives import fit_constant, prepare_target
+from zarathustra.drafting.baselines.problem import Problem, sample_rows
+from zarathustra.drafting.baselines.validation import CONSTANT, LINEAR
 from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.baselines.network_training import compute_loss, expand_to_all_classes, has_classes
-from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
-from zarathustra.sdk.baselines.problem import Problem, sample_rows
-from zarathustra.sdk.baselines.validation import CONSTANT, LINEAR
 
 MAX_ITERATIONS: Final = 100
 MAX_LOGARITHM: Final = 80  # float32 holds the exponential of this

@@ -10,8 +10,8 @@ from zarathustra.converters.arithmetic import affine, divide, elementwise, total
 from zarathustra.converters.builder import Value
 from zarathustra.converters.shaping import lookup, take
 from zarathustra.datasets.features import Rows
+from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.formats.preprocessing import Array, SentencePreprocessing
-from zarathustra.sdk.baselines.problem import Problem
 
 MAX_WEIGHTS: Final = 2_000_000  # tokens × outputs; with many classes, the rarest tokens are left out
 MAX_WORK: Final = 5_000_000  # rows × outputs in one fit

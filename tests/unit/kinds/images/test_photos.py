@@ -21,14 +21,15 @@ from zarathustra import Invalid, load_predictor
 from zarathustra.converters import import_model
 from zarathustra.datasets import originals
 from zarathustra.datasets.images import ORIENTATION, PhotoSize, load_images
+from zarathustra.drafting import labels
+from zarathustra.drafting.options import IMAGE_SIDES
+from zarathustra.drafting.parts import count_scorable_rows, describe_scoring
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, is_open_architecture, parse_open_architecture
 from zarathustra.formats.preprocessing import ImagePreprocessing, Target
-from zarathustra.sdk.competitions import labels
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
-from zarathustra.sdk.competitions.drafts import IMAGE_SIDES, count_scorable_rows, describe_scoring
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from zarathustra.core.errors import Invalid
+from zarathustra.drafting.metric_choice import choose_scoring
 from zarathustra.formats.preprocessing import Target
-from zarathustra.sdk.competitions.metric_choice import choose_scoring
 
 PRICES = np.array([3.0, 1.0, 2.0])
 NEW = {"format": "evaluator/4"}

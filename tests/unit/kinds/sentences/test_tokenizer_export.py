@@ -8,8 +8,8 @@ from tokenizers import Tokenizer, decoders, models, normalizers, pre_tokenizers
 
 from zarathustra.datasets.sentences import fit_sentences
 from zarathustra.formats.preprocessing import Target, apply_preprocessing
-from zarathustra.sdk.inference.sentences import read_sentences
-from zarathustra.sdk.inference.tokenizer_export import export_tokenizer
+from zarathustra.kinds.sentences.export import export_tokenizer
+from zarathustra.kinds.sentences.inputs import read_sentences
 
 SPACES = [chr(code) for code in range(0x3001) if chr(code).isspace()]
 PIECES = [*SPACES, *"\0\x07\x7f\x9f\xad\u180e\u200b\u200d\u202e\ufeff\u0301Ａ＼＄ﬁ😀", "  ", "x" * 600]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from zarathustra.sdk.templates.titles import build_title
+from zarathustra.drafting.titles import build_title
 
 
 @pytest.mark.parametrize(

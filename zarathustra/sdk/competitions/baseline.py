@@ -8,20 +8,13 @@ from threadpoolctl import threadpool_limits
 
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Rows
-from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Array, ImagePreprocessing, RawPreprocessing, SentencePreprocessing
-from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.baselines.bag_of_tokens import BagOfTokens
-from zarathustra.sdk.baselines.image_patches import ImagePatches
-from zarathustra.sdk.baselines.linear_candidates import LinearCandidates
-from zarathustra.sdk.baselines.network_candidates import NetworkCandidates
-from zarathustra.sdk.baselines.network_training import THREADS, has_classes
-from zarathustra.sdk.baselines.networks import INPUT
-from zarathustra.sdk.baselines.objectives import fit_constant
-from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem, sample_rows
-from zarathustra.sdk.baselines.table_candidates import TableCandidates
-from zarathustra.sdk.baselines.validation import (
+from zarathustra.drafting.baselines.linear_candidates import LinearCandidates
+from zarathustra.drafting.baselines.network_candidates import NetworkCandidates
+from zarathustra.drafting.baselines.network_training import THREADS, has_classes
+from zarathustra.drafting.baselines.networks import INPUT
+from zarathustra.drafting.baselines.objectives import fit_constant
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem, sample_rows
+from zarathustra.drafting.baselines.validation import (
     BOOSTED,
     CONSTANT,
     LINEAR,
@@ -31,6 +24,13 @@ from zarathustra.sdk.baselines.validation import (
     PseudoValues,
     Validation,
 )
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.preprocessing import Array, ImagePreprocessing, RawPreprocessing, SentencePreprocessing
+from zarathustra.kinds.images.baseline import ImagePatches
+from zarathustra.kinds.sentences.baseline import BagOfTokens
+from zarathustra.kinds.table.baseline import TableCandidates
+from zarathustra.scoring.engines import build_graph
 
 REFERENCES: Final = (CONSTANT, LINEAR, BOOSTED)
 OWN_REMARK: Final = "If your model was trained on these rows, its score is too good, and the estimates are too low."

@@ -13,10 +13,7 @@ from sklearn.decomposition import PCA
 from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostingRegressor
 
 from zarathustra.datasets.features import Rows
-from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.formats.metrics import Objective, get_metric
-from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.baselines.network_training import (
+from zarathustra.drafting.baselines.network_training import (
     Layers,
     Training,
     embed_linear,
@@ -26,12 +23,14 @@ from zarathustra.sdk.baselines.network_training import (
     run_layers,
     to_named_tensors,
 )
-from zarathustra.sdk.baselines.networks import describe_network
-from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
-from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
-from zarathustra.sdk.baselines.sklearn_models import choose_loss, predict_outputs
-from zarathustra.sdk.baselines.validation import BOOSTED, CONSTANT, LINEAR, MLP, Progress
-from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.drafting.baselines.networks import build_random_parameters, describe_network
+from zarathustra.drafting.baselines.objectives import fit_constant, prepare_target
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem
+from zarathustra.drafting.baselines.sklearn_models import choose_loss, predict_outputs
+from zarathustra.drafting.baselines.validation import BOOSTED, CONSTANT, LINEAR, MLP, Progress
+from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.formats.metrics import Objective, get_metric
+from zarathustra.formats.preprocessing import Array
 
 MLP_WORK: Final = 15_000_000_000  # rows × parameters × epochs
 EPOCHS: Final = (5, 100)  # minimum and maximum

@@ -1,17 +1,25 @@
-"""The architecture of the default neural network for a table or for images."""
+"""The default neural network for a table or for images, and untrained weights for any fixed architecture."""
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
+from math import prod, sqrt
 from typing import Final
 
-from zarathustra.formats.architecture import EXACT, FORMAT
-from zarathustra.sdk.projects.documents import encode_document
+import numpy as np
+from numpy.typing import NDArray
+from safetensors.numpy import save
+
+from zarathustra.formats.architecture import EXACT, FORMAT, parse_architecture
+from zarathustra.formats.ops.costs import TensorSpec
+from zarathustra.formats.strict_json import encode_document
 
 HIDDEN: Final = 64
 COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
 CHANNELS: Final = (16, 32)  # output channels of each convolution
 INPUT, TARGET, OUTPUT = "x", "target", "y"
 Layer = tuple[str, Mapping[str, int]]
+
+ONES: Final = ("weight", "running_var")  # 1-D tensors with these names belong to normalization layers, and start at 1
 
 
 def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool = False) -> bytes:
@@ -55,3 +63,18 @@ def _list_convolutions(channels: int, height: int, width: int, *, hidden: int) -
             height, width = height // 2, width // 2
     size = channels * height * width
     return [*layers, ("Flatten", {}), ("Linear", {"in_features": size, "out_features": hidden}), ("ReLU", {})]
+
+
+def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
+    """Build untrained weights: normal with standard deviation `scale`/√fan-in, zero biases and identity norms.
+
+    Raises Invalid if the architecture is malformed.
+    """
+    random = np.random.Generator(np.random.Philox(seed))
+    tensors = parse_architecture(architecture).tensors
+    return bytes(save({name: _initialize_tensor(random, spec, scale) for name, spec in tensors.items()}))
+
+
+def _initialize_tensor(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:
+    values = random.standard_normal(spec.shape) * scale / sqrt(prod(spec.shape[1:]))
+    return np.full(spec.shape, spec.name in ONES, np.float32) if len(spec.shape) == 1 else values.astype(np.float32)

@@ -4,10 +4,10 @@ from typing import Final, assert_never
 
 import numpy as np
 
+from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.formats.metrics import Metric, Objective, get_metric
 from zarathustra.formats.metrics.losses import EPSILON
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.baselines.problem import Problem
 
 MEDIAN_OBJECTIVES: Final = (Objective.ABSOLUTE_ERROR, Objective.RELATIVE_ERROR)
 MIN_RELATIVE_TARGET: Final = 0.01  # of the mean size; SMAPE caps each row's loss, and allows a target of zero

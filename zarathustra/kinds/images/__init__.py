@@ -1,0 +1,1 @@
+"""Images: photos or arrays of pixels, with a class to predict."""

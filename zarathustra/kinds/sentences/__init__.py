@@ -1,0 +1,1 @@
+"""Sentences: one text for each row, with a class or a number to predict."""

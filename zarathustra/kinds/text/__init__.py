@@ -1,0 +1,1 @@
+"""Text: one long stream of tokens, for language modelling."""

@@ -1,4 +1,4 @@
-"""Host machine-learning competitions, submit models, and run the network that scores them."""
+"""Host machine-learning competitions, enter them, and run the network that scores them."""
 
 import sys
 from collections.abc import Mapping, Sequence
@@ -10,6 +10,7 @@ from typing import Any, Final, NoReturn
 import click
 
 from zarathustra.cli.extras import EXTRAS, describe_missing
+from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.cli.lazy import LazyCommands
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
@@ -43,25 +44,6 @@ PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
         ),
     }
 )
-# The shortest path of each role, in order. --help shows these before the other commands.
-FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = MappingProxyType(
-    {
-        "To enter a competition": {
-            "network add NAME URL": "Save the network of a website.",
-            "project list": "Find a competition and its number.",
-            "project pull NUMBER": "Download its data and rules.",
-            "submission submit NUMBER FILE": "Enter. Add --pay-to WALLET for the prize.",
-            "submission list": "See your entries and their scores.",
-        },
-        "To host one": {
-            "config init --network URL": "Create the account that pays the prize.",
-            "project init FOLDER --data FILE": "Split your data; see its --help.",
-            "project publish FOLDER": "Deposit the prize, and open for entries.",
-            "project release-test-set NUMBER": "Publish the test set after the deadline.",
-            "project predict NUMBER FILE": "Predict with the winning model.",
-        },
-    }
-)
 EPILOG: Final = """\
 A profile saves the network and your key. The variables ZARATHUSTRA_NETWORK, ZARATHUSTRA_KEY_FILE and
 ZARATHUSTRA_KEY_PASSWORD_FILE override the profile, and options override both.
@@ -85,14 +67,8 @@ class Messages(FileIO):
         return len(text)
 
 
-class Program(click.Group):
+class Program(FirstStepsGroup):
     """The top-level click group."""
-
-    def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        super().format_help_text(ctx, formatter)
-        for title, steps in FIRST_STEPS.items():
-            with formatter.section(title):
-                formatter.write_dl(list(steps.items()), col_max=max(map(len, steps)))
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands with their summaries, without importing them."""

@@ -1,13 +1,17 @@
 """Tests that the CLI lists all commands without importing them, and loads each one lazily."""
 
+import re
 import subprocess
 import sys
 
 import click
 import pytest
+from click.testing import CliRunner
 
 from tests.kit.paths import ROOT
-from zarathustra.cli.main import FIRST_STEPS, PLACES, cli
+from tests.kit.wording import find_model_words
+from zarathustra.cli.first_steps import FIRST_STEPS
+from zarathustra.cli.main import PLACES, cli
 
 HEAVY = {"aiohttp", "aiokafka", "eth_account", "eth_keyfile", "eth_utils", "numpy", "pydantic", "structlog", "torch"}
 
@@ -27,6 +31,27 @@ def test_help_starts_with_steps_that_their_commands_can_parse(step: str) -> None
     required = [one.name for one in command.params if isinstance(one, click.Argument) and one.required]
     assert surplus == []
     assert all(isinstance(values[name], str) for name in required)
+
+
+@pytest.mark.parametrize(
+    ("group", "steps"),
+    [("project", "list pull init publish release-test-set leaderboard predict"), ("submission", "dry-run submit list")],
+)
+def test_group_help_starts_with_its_own_steps(group: str, steps: str) -> None:
+    start = CliRunner().invoke(cli, [group, "--help"]).output.partition("Options:")[0]
+    assert re.findall("(?m)^  ([a-z-]+)", start) == steps.split()
+
+
+@pytest.mark.parametrize(
+    ("group", "names"),
+    [
+        ("project", "check publish show list watch pull invite pay-relayers leaderboard release-test-set close"),
+        ("submission", "quote dry-run submit resume list show watch choose notify deliver write-up refund"),
+    ],
+)
+def test_help_of_commands_that_serve_predictions_names_no_model(group: str, names: str) -> None:
+    for command in (cli, cli.commands[group], *(cli.commands[group].commands[name] for name in names.split())):
+        assert find_model_words(command.get_help(click.Context(command))) == []
 
 
 @pytest.mark.parametrize(

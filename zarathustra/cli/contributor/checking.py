@@ -29,7 +29,7 @@ def model_argument(command: F) -> F:
     @click.option(
         "--force",
         is_flag=True,
-        help="Go on even if the training rows show that the model is no better than a constant, or was misread.",
+        help="Go on even if the training rows show that the entry is no better than a constant, or was misread.",
     )
     @wraps(command)
     def with_model(*args: Any, parameters: Path, force: bool, **options: Any) -> Any:

@@ -23,16 +23,17 @@ from zarathustra.sdk.network.config import Network
 @click.command("dry-run")
 @click.argument("project_id", type=ID)
 @model_argument
-@click.option("--save", type=NEW_FILE, help="Save the converted model to this file, to submit it in the portal.")
+@click.option("--save", type=NEW_FILE, help="Save the converted entry to this file, to submit it in the portal.")
 @json_option
 @network_option
 def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path | None, as_json: bool) -> None:
-    """Score the model file PARAMETERS against the champion with the operators' code. Nothing is sent or paid.
+    """Score the file PARAMETERS against the champion with the operators' code. Nothing is sent or paid.
 
-    PARAMETERS can be any model that `submission submit` accepts.
+    PARAMETERS can be any file that `submission submit` accepts.
 
-    In a competition, this uses the training rows until the test set is released. After that, it gives the exact
-    verdict, and the place that the model would have had. You need no account, and the competition may be over.
+    Until a competition's test set is released, this uses the training rows, or only validates a file of predictions.
+    After that, it gives the exact verdict, and the place that the entry would have had. You need no account, and the
+    competition may be over.
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below

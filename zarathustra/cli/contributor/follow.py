@@ -57,7 +57,7 @@ YEAR: Final = len("2026-")  # the year is cut off so that the table fits
 @optional_account_options
 @network_option
 def quote(network: Network, account: Account | None, project_id: int, as_json: bool) -> None:
-    """Show what it costs to submit a model to a project, and what you can win."""
+    """Show what it costs to enter a project, and what you can win."""
     if read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
         read(network, lambda reader: _echo_competition_quote(reader, ProjectId(project_id), as_json=as_json))
         return
@@ -203,7 +203,7 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
         "submission": f"{progress.index} of project {progress.project_id}",
         "contributor": "none: this is the check of the test set" if is_check else format_data(submission.contributor),
         "status": progress.status,
-        "model": submission.parameters_cid or "hidden until the reveal",
+        "file": submission.parameters_cid or "hidden until the reveal",
     }
     echo_rows({**rows, "report": progress.report_cid} if progress.report_cid else rows)
     click.echo()

@@ -21,8 +21,9 @@ from zarathustra.sdk.training.starter_kit import pull_project
 def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) -> None:
     """Download a project's files into FOLDER, by default `project-PROJECT_ID`.
 
-    Start with brief.md, which explains the rules, and train.py, which trains a model. A project that was built from a
-    table also has its public rows in train.csv and, if it has an open architecture, in train.parquet.
+    Start with brief.md, which explains the rules and the other files: data/ and sample_submission.csv in a competition
+    on predictions, and otherwise the script train.py. A project that was built from a table also has its public rows
+    in train.csv and, if it has an open architecture, in train.parquet.
     """
     chosen = folder or Path(f"project-{project_id}")
     with showing_progress(f"downloading project {project_id}"):

@@ -40,6 +40,7 @@ from zarathustra.cli.contributor.session import Session, is_interruption, ticket
 from zarathustra.cli.contributor.signed import send, sign
 from zarathustra.cli.contributor.write_up import write_up
 from zarathustra.cli.errors import find_status
+from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.registration import EntryOptions
@@ -72,7 +73,7 @@ extensions_option = click.option(
 )
 
 
-@click.group()
+@click.group(cls=FirstStepsGroup)
 def submission() -> None:
     """Test and submit entries, and track their results."""
 
@@ -118,19 +119,19 @@ def submit(
     as_json: bool,
     **waiting: Any,
 ) -> None:
-    """Submit the model file PARAMETERS to a project.
+    """Submit the file PARAMETERS to a project.
 
-    An open-architecture project accepts an ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked
-    against the original. Its score on the training rows is printed, and it must beat a constant there. A project with a
-    fixed architecture accepts weights, as safetensors or a torch checkpoint. A competition on predictions accepts a
-    table like its sample_submission.csv.
+    A competition on predictions accepts a table like its sample_submission.csv. An open-architecture project accepts an
+    ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked against the original. Its score on the
+    training rows is printed, and it must beat a constant there. A project with a fixed architecture accepts weights, as
+    safetensors or a torch checkpoint.
 
     In a competition, this registers your entry's hash, and prints your score and place on the public leaderboard. If
     you have no ETH, a relayer pays the gas, and if you have no key, one is created. With --pay-to, and in a competition
     without a prize, there is nothing more to do. Otherwise the entry stays on your machine, and you must run
     `zarathustra submission resume --wait` once the test set is released.
 
-    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the model. If the model
+    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the entry
     cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
     command retries through outages until the reveal deadline.
 

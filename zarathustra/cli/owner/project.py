@@ -20,6 +20,7 @@ from zarathustra.cli.context import (
     network_option,
     wrap,
 )
+from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.cli.lazy import LazyCommands
 from zarathustra.cli.output import WIDTH
 from zarathustra.cli.running import read
@@ -43,6 +44,7 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
 
 
 @click.group(
+    cls=FirstStepsGroup,
     commands=LazyCommands(
         {
             "init": "zarathustra.cli.owner.init:init",
@@ -66,7 +68,7 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "withdraw": "zarathustra.cli.owner.escrow:withdraw",
             "pull": "zarathustra.cli.contributor.pull:pull",
         }
-    )
+    ),
 )
 def project() -> None:
     """Create, publish, download and manage projects and competitions."""
@@ -210,7 +212,7 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
         **({} if found.competition else _describe_rules(found)),
         "architecture": params.architecture_cid,
         "evaluator": params.evaluator_cid,
-        "initial weights": params.parameters_cid,
+        "baseline file": params.parameters_cid,
     }
 
 

@@ -1,0 +1,38 @@
+"""The few commands that an entrant and a host need, which --help shows before all others."""
+
+from collections.abc import Mapping
+from typing import Final
+
+import click
+
+# The shortest path of each role, in order.
+FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
+    "To enter a competition": {
+        "network add NAME URL": "Connect. URL is the competition's website.",
+        "project list": "Find a competition and its number.",
+        "project pull NUMBER": "Download its data and rules.",
+        "submission dry-run NUMBER FILE": "Check your file, for free.",
+        "submission submit NUMBER FILE": "Enter. Add --pay-to WALLET for the prize.",
+        "submission list": "See your entries and their scores.",
+    },
+    "To host one": {
+        "config init --network URL": "Create the account that pays the prize.",
+        "project init FOLDER --data FILE": "Split your data; see its --help.",
+        "project publish FOLDER": "Deposit the prize, and open for entries.",
+        "project release-test-set NUMBER": "Publish the test set after the deadline.",
+        "project leaderboard NUMBER": "See the ranking and the winner.",
+        "project predict NUMBER FILE": "Run the winner on new data.",
+    },
+}
+
+
+class FirstStepsGroup(click.Group):
+    """A command group whose --help starts with its share of the first steps. The top level shows all of them."""
+
+    def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        super().format_help_text(ctx, formatter)
+        prefix = f"{self.name} " if ctx.parent else ""
+        for title, steps in FIRST_STEPS.items():
+            if own := {step.removeprefix(prefix): text for step, text in steps.items() if step.startswith(prefix)}:
+                with formatter.section(title):
+                    formatter.write_dl(list(own.items()), col_max=max(map(len, own)))

@@ -1,15 +1,14 @@
 """Lists an account's entries in competitions from the relayers and the chain, so that no local file is needed."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.competition import Competition, Phase
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
@@ -19,10 +18,8 @@ from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.responses import Baseline, History, HistoryRow
 from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.scoring import fetch_measure
-
-T = TypeVar("T")
 
 MAX_COMPETITIONS: Final = 20  # the latest of each relayer, which could name any number
 
@@ -78,8 +75,8 @@ async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[
             served = sorted((await relayer.fetch_info()).projects)[-MAX_COMPETITIONS:]
             return [one for one in served if await _has_entered(relayer, one, account)]
 
-    found, warnings = await _ask_relayers(reader, fetch)
-    return {one for projects in found for one in projects if 0 < one <= MAX_PROJECT}, warnings
+    found, errors = await ask_relayers(list_relayers(reader.network), fetch)
+    return {one for projects in found for one in projects if 0 < one <= MAX_PROJECT}, _warn_of_outages(errors)
 
 
 async def _has_entered(relayer: RelayerClient, project_id: ProjectId, account: Address) -> bool:
@@ -96,7 +93,8 @@ async def fetch_entry_list(
     Logs are searched only if no relayer lists an entry. Raises Invalid if the project is no competition.
     """
     competition = await require_competition(reader, project_id)
-    histories, warnings = await _ask_relayers(reader, partial(_fetch_history, project_id, account))
+    histories, errors = await ask_relayers(list_relayers(reader.network), partial(_fetch_history, project_id, account))
+    warnings = _warn_of_outages(errors)
     rows = [row for history in histories for row in history.rows]
     commitments = [row.commitment for row in rows if row.commitment]
     if not commitments:
@@ -137,18 +135,6 @@ async def _fetch_chain_entries(
     return ChainEntries({one: time for one, time in times.items() if time}, won)
 
 
-async def _ask_relayers(reader: Reader, fetch: Callable[[RelayerClient], Awaitable[T]]) -> tuple[list[T], list[str]]:
-    """Ask all relayers at once. Return the responses, and a warning for each outage. A refusal needs no warning."""
-    warnings = []
-
-    async def ask(relayer: RelayerClient) -> list[T]:
-        try:
-            return [await fetch(relayer)]
-        except Retry:
-            warnings.append(f"{relayer.url} does not respond, so entries, notes and scores may be missing")
-        except Invalid:
-            pass
-        return []
-
-    responses = await asyncio.gather(*map(ask, list_relayers(reader.network)))
-    return [one for found in responses for one in found], warnings
+def _warn_of_outages(errors: Mapping[str, ZarathustraError]) -> list[str]:
+    down = [url for url, error in errors.items() if not isinstance(error, Invalid)]  # a refusal needs no warning
+    return [f"{url} does not respond, so entries, notes and scores may be missing" for url in down]

@@ -1,15 +1,12 @@
 """Sends an entry's note to relayers. Even an empty note is sent, because it links the entry to its public score."""
 
-import asyncio
-
-from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import MAX_COMMITMENTS
 from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.network.relayers import choose_error, list_relayers_of, sign_in
+from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers_of, sign_in
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket
 
@@ -18,17 +15,13 @@ async def send_note(client: Client, ticket: Ticket, file_hash: bytes, text: str,
     """Send a note to the leaderboard's relayer and one more, and warn if it has a text that neither takes."""
     commitments = [*list_openings(client.reader, ticket)][:MAX_COMMITMENTS]
 
-    async def send(relayer: RelayerClient) -> ZarathustraError | None:
-        try:
-            await (await sign_in(client, relayer)).put_note(ticket.project_id, commitments, file_hash, text)
-        except ZarathustraError as error:
-            return error
-        return None
+    async def send(relayer: RelayerClient) -> None:
+        await (await sign_in(client, relayer)).put_note(ticket.project_id, commitments, file_hash, text)
 
     relayers = await list_relayers_of(client.reader.network, ticket.project_id)
-    errors = await asyncio.gather(*map(send, relayers[:WANTED_RELAYERS]))
-    if text and all(errors):
-        error = choose_error([*filter(None, errors)])
+    saved, errors = await ask_relayers(relayers[:WANTED_RELAYERS], send)
+    if text and not saved:
+        error = choose_error(errors.values())
         why = (
             "the relayer runs 0.4.0, or does not know the entry" if error.reason is Reason.NOT_FOUND else error.message
         )

@@ -12,7 +12,7 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import AccountStatus, Entry, EntryState, Offer, RelayerInfo, WithdrawalState
 from zarathustra.sdk.competitions.payer_tickets import derive_ticket
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.submissions.tickets import Ticket
 
 WANTED_RELAYERS: Final = 2  # an entry is paid if either of them is honest
@@ -84,17 +84,13 @@ async def fetch_views(
     """Ask all relayers at once. Return their views, the most suitable first, and the errors of those that failed."""
     owner = (await reader.market.fetch_stored_project(project_id)).owner
 
-    async def fetch_view(relayer: RelayerClient) -> RelayerView | ZarathustraError:
-        try:
-            info, offer = await relayer.fetch_info(), await relayer.fetch_offer(project_id)
-            status = await relayer.fetch_status(project_id, account)
-        except ZarathustraError as error:
-            return error
+    async def fetch_view(relayer: RelayerClient) -> RelayerView:
+        info, offer = await relayer.fetch_info(), await relayer.fetch_offer(project_id)
+        status = await relayer.fetch_status(project_id, account)
         return RelayerView(relayer, project_id, account, info, offer, status, is_owner=info.address == owner)
 
-    results = await asyncio.gather(*map(fetch_view, list_relayers(reader.network)))
-    views = sorted((one for one in results if isinstance(one, RelayerView)), key=_rank)
-    return views, [one for one in results if isinstance(one, ZarathustraError)]
+    views, errors = await ask_relayers(list_relayers(reader.network), fetch_view)
+    return sorted(views, key=_rank), list(errors.values())
 
 
 def _rank(view: RelayerView) -> tuple[bool, ...]:

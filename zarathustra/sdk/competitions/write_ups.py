@@ -1,21 +1,14 @@
 """Attaches and reads the write-up of a competition's winner."""
 
-import asyncio
-from collections.abc import Awaitable, Callable
-from typing import TypeVar
-
 from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.posts import encode_write_up, normalize_post
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.write_ups import WRITE_UP_PATH, SignedWriteUp, put_write_up, require_winner
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.network.relayers import choose_error, list_relayers, sign_in
+from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers, sign_in
 from zarathustra.signing.account_secret import require_no_secret
-
-T = TypeVar("T")
 
 
 async def attach_write_up(client: Client, project_id: ProjectId, text: str) -> list[str]:
@@ -28,7 +21,10 @@ async def attach_write_up(client: Client, project_id: ProjectId, text: str) -> l
         await put_write_up(await sign_in(client, relayer), project_id, text)
         return relayer.url
 
-    return await _ask_all(client.reader.network, put)
+    urls, errors = await ask_relayers(list_relayers(client.reader.network), put)
+    if not urls:
+        raise choose_error(errors.values())
+    return urls
 
 
 async def fetch_write_up(reader: Reader, project_id: ProjectId) -> str:
@@ -41,10 +37,12 @@ async def fetch_write_up(reader: Reader, project_id: ProjectId) -> str:
         found.validate(await relayer.fetch_digests(), project_id, winner)
         return found
 
-    try:
-        return max(await _ask_all(reader.network, fetch), key=lambda one: one.time).text
-    except Invalid:
+    write_ups, errors = await ask_relayers(list_relayers(reader.network), fetch)
+    if write_ups:
+        return max(write_ups, key=lambda one: one.time).text
+    if isinstance(error := choose_error(errors.values()), Invalid):
         return ""
+    raise error
 
 
 async def _fetch_winner(reader: Reader, project_id: ProjectId) -> Address | None:
@@ -53,19 +51,3 @@ async def _fetch_winner(reader: Reader, project_id: ProjectId) -> Address | None
     if competition.phase is not Phase.WON:
         return None
     return (await reader.holdout.fetch_claim(project_id, competition.best)).author
-
-
-async def _ask_all(network: Network, request: Callable[[RelayerClient], Awaitable[T]]) -> list[T]:
-    """Send a request to all relayers at once, and return the successful results. Raises if there are none."""
-    errors: list[ZarathustraError] = []
-
-    async def ask(relayer: RelayerClient) -> T | None:
-        try:
-            return await request(relayer)
-        except ZarathustraError as error:
-            errors.append(error)
-            return None
-
-    if results := [one for one in await asyncio.gather(*map(ask, list_relayers(network))) if one is not None]:
-        return results
-    raise choose_error(errors)

@@ -1,6 +1,7 @@
 """The relayers that a network file lists. They let accounts without ETH take part in competitions."""
 
-from collections.abc import Awaitable, Callable, Sequence
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
@@ -41,7 +42,23 @@ async def try_relayers(relayers: Sequence[RelayerClient], request: Callable[[Rel
     raise choose_error(errors)
 
 
-def choose_error(errors: Sequence[ZarathustraError]) -> ZarathustraError:
+async def ask_relayers(
+    relayers: Sequence[RelayerClient], request: Callable[[RelayerClient], Awaitable[T]]
+) -> tuple[list[T], dict[str, ZarathustraError]]:
+    """Send a request to all relayers at once. Return the results, and the errors by URL, in the relayers' order."""
+
+    async def ask(relayer: RelayerClient) -> tuple[str, T | ZarathustraError]:
+        try:
+            return relayer.url, await request(relayer)
+        except ZarathustraError as error:
+            return relayer.url, error
+
+    responses = await asyncio.gather(*map(ask, relayers))
+    results = [one for _, one in responses if not isinstance(one, ZarathustraError)]
+    return results, {url: one for url, one in responses if isinstance(one, ZarathustraError)}
+
+
+def choose_error(errors: Iterable[ZarathustraError]) -> ZarathustraError:
     """Return the first temporary one of several relayers' errors, or else the first."""
     missing = Invalid(Reason.RELAYER_DECLINED, "the network file lists no relayer")
     return min(errors, key=lambda error: not isinstance(error, Retry), default=missing)

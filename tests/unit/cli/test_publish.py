@@ -42,5 +42,5 @@ async def test_scoring_progress_is_shown_only_on_a_terminal(
             assert await score(JOB) == RUN
     lines = shown.getvalue().split("\r\x1b[K")[1:]
     assert [line.partition("  ")[0] for line in lines] == (
-        ["scoring model 1", "", "scoring model 2", ""] if shown.isatty() else []
+        ["evaluation 1", "", "evaluation 2", ""] if shown.isatty() else []
     )

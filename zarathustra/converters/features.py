@@ -56,8 +56,8 @@ class Feature:
     encoder's output, not the column's own categories.
 
     `name` is None unless the feature is a column of a DataFrame. There it may be a date, or a pandas categorical with
-    the given `categories`, and `symbol` is what the traced function that returned it knows about it. `is_exact` means
-    that a computed `source` has the same bits as in the original.
+    the given `categories`, and `symbol` is what the traced function that returned it knows about it. `has_same_bits`
+    means that a computed `source` has the same bits as in the original.
     """
 
     source: Value
@@ -70,7 +70,7 @@ class Feature:
     is_date: bool = False
     categories: tuple[str, ...] = ()
     symbol: Any = None
-    is_exact: bool = False
+    has_same_bits: bool = False
 
     @property
     def is_discrete(self) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from math import prod
+from typing import overload
 
 import numpy as np
 from numpy.lib.array_utils import normalize_axis_index
@@ -46,7 +47,14 @@ def broadcast(x: Value, shape: Shape) -> Value:
     return apply("Expand", x.reshape(align_shape(x.shape, shape)), shape=squeeze_shape(shape)).reshape(shape)
 
 
-def transpose(x: Value, axes: Sequence[int]) -> Value:
+@overload
+def transpose(x: Value, axes: Sequence[int]) -> Value: ...
+@overload
+def transpose(x: Array, axes: Sequence[int]) -> Array: ...
+def transpose(x: Value | Array, axes: Sequence[int]) -> Value | Array:
+    """Permute the axes. A constant stays a constant."""
+    if not isinstance(x, Value):
+        return x.transpose(axes)
     shape = [x.shape[axis] for axis in axes]
     wanted = [axis % x.ndim for axis in axes if x.shape[axis] != 1]
     order, y = sorted(wanted), x.reshape(squeeze_shape(x.shape))
@@ -63,8 +71,14 @@ def move_axis(x: Value, source: int, destination: int) -> Value:
     return transpose(x, axes)
 
 
-def take(x: Value, indices: ArrayLike, axis: int = -1) -> Value:
-    """Select, repeat or reorder along an axis, as `numpy.take` does."""
+@overload
+def take(x: Value, indices: ArrayLike, axis: int = -1) -> Value: ...
+@overload
+def take(x: Array, indices: ArrayLike, axis: int = -1) -> Array: ...
+def take(x: Value | Array, indices: ArrayLike, axis: int = -1) -> Value | Array:
+    """Select, repeat or reorder along an axis, as `numpy.take` does. A constant stays a constant."""
+    if not isinstance(x, Value):
+        return x.take(np.asarray(indices, np.intp), axis)
     axis, given = normalize_axis_index(axis, x.ndim), np.asarray(indices)
     require(given.size, "the result is an empty tensor")
     index = np.arange(x.shape[axis])[given.ravel()]

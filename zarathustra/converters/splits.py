@@ -143,13 +143,13 @@ class _Splits:
 
     def fold_numeric(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
         thresholds, defaults, read = self.threshold[at], self.missing_right[at], self._columns.read
-        is_exact = feature.is_encoded or (feature.is_exact and read is read_as_float32)
+        has_same_bits = feature.is_encoded or (feature.has_same_bits and read is read_as_float32)
         distinct, inverse = np.unique(thresholds, return_inverse=True)
         last = self._to_raw_thresholds(feature, distinct, read)
         if self._columns.is_input(feature):
             self._collect_precision_evidence(feature, distinct)
             self._columns.probes[feature.index] += [last, np.nextafter(np.minimum(last, FAR), np.float32(np.inf))]
-        elif not is_exact:
+        elif not has_same_bits:
             self._columns.is_exact = False
             last -= self._forest.splits_at_values * _compute_tie_margins(last)
         self.threshold[at], self.feature[at] = last[inverse], self._get_input_offset(feature.source) + feature.index

@@ -11,9 +11,9 @@ from torch.nn.utils.rnn import pack_padded_sequence, pad_packed_sequence
 
 from tests.kit.onnx_models import build_project, predict
 from zarathustra.converters import import_model
+from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
-from zarathustra.legacy.torch_converter.verification import copy_module
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # the old exporter and `weight_norm` are deprecated
 ROWS = torch.randn(8, 6, 2, generator=torch.Generator().manual_seed(0))

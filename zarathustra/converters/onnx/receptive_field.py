@@ -93,7 +93,7 @@ def _narrow_window(node: Node, steps: range) -> tuple[range, Window]:
     before, after = sum(step < 0 for step in padded), sum(step >= old.size for step in padded)
     inside = padded[before : len(padded) - after]
     require(inside, "the steps depend only on padding")
-    return inside, Window(len(inside), old.kernel, stride // spacing or 1, dilation // spacing or 1, before, after)
+    return inside, Window(old.kernel, stride // spacing or 1, dilation // spacing or 1, before, after)
 
 
 def _select(node: Node, present: range, wanted: range) -> Node:

@@ -23,12 +23,12 @@ from zarathustra.converters.loading import summarize
 from zarathustra.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
 from zarathustra.converters.onnx.origins import name_function, quote_source
 from zarathustra.converters.onnx.table_packages import prepare_layers
+from zarathustra.converters.torch_utils import copy_module, flatten_outputs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
-from zarathustra.legacy.torch_converter.verification import copy_module, flatten_outputs
 
 BRANCHING: Final = (
     "its control flow depends on the data. Remove shortcuts such as `if mask.any():`, loop over all experts, and "

@@ -56,7 +56,7 @@ def compute_part(part: str, moment: Moment) -> Number | Choice:
     real = sample(Moment(day, second)).dt
     dtype = (real.isocalendar().week if part == "week" else getattr(real, part)).dtype
     if part not in PART_RANGES:
-        return build_number(value, dtype, is_exact=True)
+        return build_number(value, dtype, has_same_bits=True)
     choice = build_choice(value, PART_RANGES[part], dtype)
     return replace(choice, values=choice.values == 1) if part == "is_leap_year" else choice
 

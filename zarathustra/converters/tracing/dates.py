@@ -125,7 +125,7 @@ def get_parts(moment: Moment) -> tuple[Value, Value]:
 def compute_sign(span: Moment) -> Number:
     """Return a number that has the sign of a time span."""
     day, second = get_parts(span)
-    return Number(Feature(day if span.second == 0 else add(day, clip(second, 0, 0.5)), 0, is_exact=True), FLOAT32)
+    return Number(Feature(day if span.second == 0 else add(day, clip(second, 0, 0.5)), 0, has_same_bits=True), FLOAT32)
 
 
 def count_units(span: Moment, unit: Moment, *, is_whole: bool = False) -> Value:

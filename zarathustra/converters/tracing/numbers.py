@@ -183,8 +183,10 @@ def _divide_exactly(number: Number, divisor: float) -> Number:
     step = Function(
         "floor_divide", lambda x, _: np.where(np.isinf(x), x, x // divisor), lambda x, _: floor(divide(x, divisor))
     )
-    quotient, is_exact = compute(correct_jumps(number, step))
-    return build_number(add(quotient, subtract(quotient, quotient)), number.dtype, is_exact=is_exact)  # inf // 2 is NaN
+    quotient, has_same_bits = compute(correct_jumps(number, step))
+    return build_number(
+        add(quotient, subtract(quotient, quotient)), number.dtype, has_same_bits=has_same_bits
+    )  # inf // 2 is NaN
 
 
 def _find_step(name: str, constant: float, *, is_finite: bool) -> tuple[Function, Any] | None:
@@ -223,5 +225,5 @@ def restrict_domain(number: Number, lowest: float) -> Number:
     trace, feature = TRACE.get(), number.feature
     if (key := (feature.source, lowest)) not in trace.guarded:
         trace.guarded[key] = add(feature.source, clip(_root(affine(feature.source, shift=-lowest)), 0, 0))
-    is_exact = feature.is_exact or trace.columns.is_input(feature)
-    return replace(number, feature=replace(feature, source=trace.guarded[key], is_exact=is_exact))
+    has_same_bits = feature.has_same_bits or trace.columns.is_input(feature)
+    return replace(number, feature=replace(feature, source=trace.guarded[key], has_same_bits=has_same_bits))

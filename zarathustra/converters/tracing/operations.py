@@ -112,9 +112,9 @@ def _wrap_around(symbol: Symbol) -> Symbol:
         symbol.dtype.kind == "u" or (symbol.dtype.kind == "i" and symbol.dtype.itemsize < 4)
     ):
         return symbol
-    (value, is_exact), size = compute(symbol), 256.0**symbol.dtype.itemsize
+    (value, has_same_bits), size = compute(symbol), 256.0**symbol.dtype.itemsize
     turns = floor(affine(value, 1 / size, 0.5 * (symbol.dtype.kind == "i")))
-    return build_number(subtract(value, affine(turns, size)), symbol.dtype, is_exact=is_exact)
+    return build_number(subtract(value, affine(turns, size)), symbol.dtype, has_same_bits=has_same_bits)
 
 
 def match_dtype(symbol: Symbol, expected: Any) -> Symbol:
@@ -149,7 +149,7 @@ def _apply_to_numbers(name: str, real: Real, operands: Sequence[Any], expected: 
     if (stepped := add_step(name, given, dtype)) is not None:
         return stepped
     if name in ("sin", "cos"):
-        return build_number(compute_wave(given[0], is_cosine=name == "cos"), dtype, is_exact=False)  # type: ignore[arg-type]
+        return build_number(compute_wave(given[0], is_cosine=name == "cos"), dtype, has_same_bits=False)  # type: ignore[arg-type]
     values, are_exact = zip(
         *(compute(one) if isinstance(one, Number | Choice) else (one, True) for one in given), strict=True
     )
@@ -159,7 +159,7 @@ def _apply_to_numbers(name: str, real: Real, operands: Sequence[Any], expected: 
 def build_result(value: Value, expected: Any, *, are_operands_exact: bool = True) -> Number:
     """Return a computed number. `expected` is what pandas computes for the sample."""
     dtype = expected.dtype if is_numeric(expected.dtype) else np.dtype(np.float64)
-    return build_number(value, dtype, is_exact=are_operands_exact and is_same(run(value), to_floats(expected)))
+    return build_number(value, dtype, has_same_bits=are_operands_exact and is_same(run(value), to_floats(expected)))
 
 
 def _compare(real: Real, *operands: Any) -> Choice:
@@ -168,7 +168,9 @@ def _compare(real: Real, *operands: Any) -> Choice:
     if isinstance(a, Number) and isinstance(b, Number):
         x, y = to_number(a).feature, to_number(b).feature
         difference = subtract(clip(x.value), clip(y.value))  # so that infinity equals infinity
-        return _compare(real, build_number(difference, np.dtype(np.float32), is_exact=x.is_exact and y.is_exact), 0.0)
+        return _compare(
+            real, build_number(difference, np.dtype(np.float32), has_same_bits=x.has_same_bits and y.has_same_bits), 0.0
+        )
     number = a if isinstance(a, Number) else b
     constant: Any = b if number is a else a
     constant = np.nan if constant is None or isinstance(constant, str) else constant  # it equals no number

@@ -248,7 +248,7 @@ def is_same(found: Array, expected: Array) -> bool:
 
 
 def has_exact_source(feature: Feature) -> bool:
-    return feature.is_exact or TRACE.get().columns.is_input(feature)
+    return feature.has_same_bits or TRACE.get().columns.is_input(feature)
 
 
 def compute(symbol: Number | Choice) -> tuple[Value, bool]:
@@ -256,24 +256,24 @@ def compute(symbol: Number | Choice) -> tuple[Value, bool]:
     if isinstance(symbol, Choice):
         note_read(symbol)
         table = to_floats(symbol.values)
-        is_exact = np.array_equal(table.astype(np.float32), table, equal_nan=True)
-        return compute_features([symbol.key.encode(table)]), is_exact
+        has_same_bits = np.array_equal(table.astype(np.float32), table, equal_nan=True)
+        return compute_features([symbol.key.encode(table)]), has_same_bits
     feature = symbol.feature
     value = compute_features([feature])
     is_plain = all(function is WIDEN for function, _ in feature.steps)
     return value, has_exact_source(feature) and (is_plain or is_same(run(value), feature.transform(run(feature.value))))
 
 
-def build_number(value: Value, dtype: Any, *, is_exact: bool) -> Number:
-    TRACE.get().columns.is_exact &= is_exact
-    feature = Feature(value, 0, is_exact=is_exact)
+def build_number(value: Value, dtype: Any, *, has_same_bits: bool) -> Number:
+    TRACE.get().columns.is_exact &= has_same_bits
+    feature = Feature(value, 0, has_same_bits=has_same_bits)
     return Number(feature.then(WIDEN) if is_wide(dtype) else feature, dtype)
 
 
 def to_number(symbol: Number | Choice) -> Number:
     """Return a column as a number whose feature has no steps left that round."""
-    value, is_exact = compute(symbol)
-    return build_number(value, symbol.dtype, is_exact=is_exact)
+    value, has_same_bits = compute(symbol)
+    return build_number(value, symbol.dtype, has_same_bits=has_same_bits)
 
 
 def note_read(symbol: Choice) -> None:

@@ -19,7 +19,7 @@ from operator import add
 from typing import Final
 
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape, get_integer
-from zarathustra.formats.ops.windows import Window, list_windows
+from zarathustra.formats.ops.windows import SizedWindow, list_windows
 
 LANES: Final = 16  # floats in a vector: a partial one takes as long as a full one
 TILE_ROWS: Final = 6  # rows of a product that are computed together
@@ -79,7 +79,7 @@ class _Op:
         return get_integer(self.arguments, name)
 
     @property
-    def windows(self) -> list[Window]:
+    def windows(self) -> list[SizedWindow]:
         return list_windows(self.arguments, self.inputs[0])
 
     @property

@@ -7,6 +7,9 @@ from dataclasses import dataclass
 from math import prod
 from typing import Final, cast
 
+import numpy as np
+from numpy.typing import NDArray
+
 from zarathustra.formats.ops.costs import (
     Arguments,
     Cost,
@@ -23,37 +26,56 @@ WINDOW_ARGUMENTS: Final = ("kernel", "stride", "dilation", "before", "after")
 
 @dataclass(frozen=True)
 class Window:
-    """The sliding window along one axis of an input of length `size`. `before` and `after` are the padding."""
+    """A sliding window along one axis. `before` and `after` are the padding."""
+
+    kernel: int
+    stride: int
+    dilation: int
+    before: int
+    after: int
+
+    @property
+    def reach(self) -> int:
+        return self.dilation * (self.kernel - 1) + 1
+
+    def list_positions(self, size: int, *, ceil_mode: int = 0) -> NDArray[np.int64]:
+        """Return the input positions of each window, as windows × kernel. Those in the padding are out of range."""
+        room = size + self.before + self.after - self.reach + (self.stride - 1 if ceil_mode else 0)
+        starts = np.arange(0, room + 1, self.stride) - self.before
+        starts = starts[starts < size] if ceil_mode else starts
+        return starts[:, None] + self.dilation * np.arange(self.kernel)
+
+
+@dataclass(frozen=True)
+class SizedWindow(Window):
+    """A window over an input axis of length `size`."""
 
     size: int
-    kernel: int = 1
-    stride: int = 1
-    dilation: int = 1
-    before: int = 0
-    after: int = 0
+
+    @classmethod
+    def pointwise(cls, size: int) -> "SizedWindow":
+        """Return the window that reads each input position alone."""
+        return cls(kernel=1, stride=1, dilation=1, before=0, after=0, size=size)
 
     @property
     def padded(self) -> int:
         return self.before + self.size + self.after
 
     @property
-    def reach(self) -> int:
-        return self.dilation * (self.kernel - 1) + 1
-
-    @property
     def count(self) -> int:
         return (self.padded - self.reach) // self.stride + 1
 
 
-def list_windows(arguments: Arguments, shape: Shape) -> list[Window]:
+def list_windows(arguments: Arguments, shape: Shape) -> list[SizedWindow]:
     """Return a convolution's or pool's window along each spatial axis of an input of shape (channels, *space)."""
     space = shape[1:]
     if "kernel_size" in arguments:  # the ops of `architecture/1` have the same window along all axes
         names = ("kernel_size", "stride", "dilation", "padding", "padding")
-        return [Window(size, *(cast(int, arguments.get(name, 1)) for name in names)) for size in space]
-    values = [get_shape(arguments, name) if name in arguments else (1,) * len(space) for name in WINDOW_ARGUMENTS]
+        values = [(cast(int, arguments.get(name, 1)),) * len(space) for name in names]
+    else:
+        values = [get_shape(arguments, name) if name in arguments else (1,) * len(space) for name in WINDOW_ARGUMENTS]
     require(all(len(one) == len(space) for one in values), "the window needs a value for each spatial axis", [shape])
-    return [Window(*fields) for fields in zip(space, *values, strict=True)]
+    return [SizedWindow(*fields) for fields in zip(*values, space, strict=True)]
 
 
 def measure_convolution(shapes: list[Shape], arguments: Arguments) -> Cost:

@@ -15,6 +15,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from zarathustra.converters.torch_utils import copy_module, flatten_outputs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import EXACT, FORMAT, PRICES, Architecture, parse_architecture
@@ -24,7 +25,7 @@ from zarathustra.legacy.torch_converter.draft import Draft
 from zarathustra.legacy.torch_converter.libraries import simplify
 from zarathustra.legacy.torch_converter.naming import choose_ids
 from zarathustra.legacy.torch_converter.recorder import Recorder
-from zarathustra.legacy.torch_converter.verification import SAMPLES, copy_module, flatten_outputs, verify
+from zarathustra.legacy.torch_converter.verification import SAMPLES, verify
 from zarathustra.scoring.model import GraphModule, build_module, load_tensors, save_base, save_parameters
 from zarathustra.store.unixfs import compute_cid
 

@@ -1,15 +1,13 @@
 """Checks a conversion: the operators' engine must give the original module's outputs on varied inputs."""
 
-import copy
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import torch
 from torch import Tensor, nn
-from torch.utils._pytree import tree_leaves
 
-from zarathustra.converters.loading import summarize
+from zarathustra.converters.torch_utils import flatten_outputs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
@@ -43,23 +41,6 @@ def verify(architecture: Architecture, tensors: Tensors, module: nn.Module, exam
             if not difference <= limit:
                 message = "the converted module computes something else"
                 raise Invalid(Reason.BAD_SHAPE, message, difference=f"{difference:.3g}", allowed=f"{limit:.3g}")
-
-
-def copy_module(module: nn.Module) -> nn.Module:
-    """Return a deep copy, even of a module that holds computed tensors, as `weight_norm` or a stored state does."""
-    held = tree_leaves([vars(part) for part in module.modules()])
-    computed = {id(one): one.detach().clone() for one in held if isinstance(one, Tensor) and not one.is_leaf}
-    try:
-        return copy.deepcopy(module, computed)
-    except Exception as error:  # the user's attributes may raise anything
-        why = f"the module cannot be copied: {summarize(error)}. Delete the attributes that `forward` does not need"
-        raise Invalid(Reason.BAD_ARGUMENT, why) from error
-
-
-def flatten_outputs(outputs: Any) -> list[Tensor]:
-    """Return a module's outputs as a list. Of a language model's output object, only the logits count."""
-    outputs = getattr(outputs, "logits", outputs)
-    return list(outputs) if isinstance(outputs, tuple | list) else [outputs]
 
 
 def _build_test_inputs(architecture: Architecture, examples: Sequence[Tensor]) -> list[Tensor]:

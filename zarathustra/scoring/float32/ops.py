@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 from zarathustra.exact import functions
 from zarathustra.exact.windows import cut_windows
 from zarathustra.formats.ops.costs import Arguments, Shape, get_integer, get_shape
-from zarathustra.formats.ops.windows import Window, list_windows
+from zarathustra.formats.ops.windows import SizedWindow, list_windows
 from zarathustra.scoring.float32.reference import Array, Kernels, Product, Windows, flush
 
 EPSILON: Final = 1e-5  # added to a variance
@@ -61,9 +61,9 @@ def map_rows(kernel: Run, axis: int, x: Array) -> Array:
     return kernel(moved.reshape(-1, moved.shape[-1])).reshape(moved.shape).swapaxes(axis, -1)
 
 
-def read_windows(layer: Layer, shape: Shape) -> tuple[Window, Window]:
+def read_windows(layer: Layer, shape: Shape) -> tuple[SizedWindow, SizedWindow]:
     """Return the windows along the height and width of a sample. A sequence is an image of height 1."""
-    *_, down, across = Window(1), *list_windows(layer.arguments, shape)
+    *_, down, across = SizedWindow.pointwise(1), *list_windows(layer.arguments, shape)
     return down, across
 
 
@@ -72,14 +72,14 @@ def to_image(x: Array) -> Array:
     return (x[:, :, None] if x.ndim == 3 else x).transpose(0, 2, 3, 1)
 
 
-def split_padding(image: Array, down: Window, across: Window) -> tuple[Array, list[Array]]:
+def split_padding(image: Array, down: SizedWindow, across: SizedWindow) -> tuple[Array, list[Array]]:
     """Return views of a padded image: the part that holds the input, and the borders around it."""
     top, bottom, left, right = down.before, down.before + down.size, across.before, across.before + across.size
     borders = image[:, :top], image[:, bottom:], image[:, top:bottom, :left], image[:, top:bottom, right:]
     return image[:, top:bottom, left:right], [border for border in borders if border.size]
 
 
-def cut_image(image: Array, down: Window, across: Window, *, groups: int, fill: float = 0.0) -> Windows:
+def cut_image(image: Array, down: SizedWindow, across: SizedWindow, *, groups: int, fill: float = 0.0) -> Windows:
     """Return sliding windows over samples × height × width × channels."""
     image = _pad(image, down, across, fill).reshape(len(image), down.padded, across.padded, groups, -1)
     windows = sliding_window_view(image, (down.reach, across.reach), axis=(1, 2))
@@ -87,7 +87,7 @@ def cut_image(image: Array, down: Window, across: Window, *, groups: int, fill: 
     return windows.transpose(0, 1, 2, 3, 5, 6, 4)
 
 
-def _pad(image: Array, down: Window, across: Window, fill: float) -> Array:
+def _pad(image: Array, down: SizedWindow, across: SizedWindow, fill: float) -> Array:
     """Pad an image, and return a contiguous array."""
     if (down.padded, across.padded) == image.shape[1:3]:
         return np.ascontiguousarray(image)
@@ -154,7 +154,11 @@ def build_transposed_convolution(layer: Layer) -> Run:
 
     def run(x: Array) -> Array:
         image = to_image(x)
-        parts = product(cut_image(image, Window(image.shape[1]), Window(image.shape[2]), groups=groups))
+        parts = product(
+            cut_image(
+                image, SizedWindow.pointwise(image.shape[1]), SizedWindow.pointwise(image.shape[2]), groups=groups
+            )
+        )
         parts = np.moveaxis(parts.reshape(len(x), *x.shape[2:], channels, -1), -2, 1)
         covered = [(size - 1) * stride + dilation * (kernel[0] - 1) + 1 for size in x.shape[2:]]
         space = [size + layer["output_padding"] for size in covered]

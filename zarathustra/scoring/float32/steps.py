@@ -15,7 +15,7 @@ import numpy as np
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.float32_prices import PROJECTED_ROWS, RECURRENT_OPS
 from zarathustra.formats.ops.trees import read_forest
-from zarathustra.formats.ops.windows import Window
+from zarathustra.formats.ops.windows import SizedWindow
 from zarathustra.scoring.float32.arena import Call
 from zarathustra.scoring.float32.native import NO_BORDERS, Ending, NativeKernels, to_sizes
 from zarathustra.scoring.float32.ops import EPSILON, Layer, read_windows, split_padding, to_image
@@ -30,7 +30,9 @@ SHORT_RUN: Final = 8  # floats; writing fewer at a time wastes most of each cach
 BITS_PER_KEY: Final = 16  # at most, in a Lookup's bitmap, which then takes no more memory than its buckets would
 
 
-def _describe_windows(samples: int, down: Window, across: Window, groups: int, channels: int) -> tuple[int, ...]:
+def _describe_windows(
+    samples: int, down: SizedWindow, across: SizedWindow, groups: int, channels: int
+) -> tuple[int, ...]:
     """Return the C struct `Layout` for windows over channels-last images. `channels` counts those of one group."""
     column = groups * channels
     line = across.size * column
@@ -51,7 +53,9 @@ def plan_linear(planner: Planner, layer: Layer, x: Value) -> Value:
     packed = planner.kernels.pack(layer.tensors["weight"][None], _get_bias(layer, "bias", outputs)[None])
 
     def bind(x: Array, y: Array, *, ending: Ending) -> list[Call]:
-        layout = to_sizes(*_describe_windows(1, Window(1), Window(y.size // outputs), 1, terms))
+        layout = to_sizes(
+            *_describe_windows(1, SizedWindow.pointwise(1), SizedWindow.pointwise(y.size // outputs), 1, terms)
+        )
         return [planner.kernels.bind("multiply_groups", x, layout, *packed, outputs, ending, y)]
 
     return planner.add_product(Step((planner.arrange(x, plain(len(x.shape))), Value.create(layer.shape)), bind))
@@ -70,7 +74,7 @@ def plan_convolution(planner: Planner, layer: Layer, x: Value) -> Value | None:
 
 
 def _plan_dense_convolution(
-    planner: Planner, x: Value, windows: Sequence[Window], terms: Array, bias: Array, shape: Shape
+    planner: Planner, x: Value, windows: Sequence[SizedWindow], terms: Array, bias: Array, shape: Shape
 ) -> Value:
     (groups, outputs), channels, order = bias.shape, x.shape[0], move_last(len(shape))
     packed, (down, across) = planner.kernels.pack(terms, bias), windows
@@ -91,17 +95,17 @@ def _plan_dense_convolution(
     return planner.add_product(Step((x, Value.create(shape, order)), bind, lambda samples: samples * size))
 
 
-def _bind_padding(planner: Planner, x: Array, down: Window, across: Window, image: Array) -> list[Call]:
+def _bind_padding(planner: Planner, x: Array, down: SizedWindow, across: SizedWindow, image: Array) -> list[Call]:
     inside, borders = split_padding(image, down, across)
     return [*(planner.kernels.bind_copy(ZERO, border) for border in borders), planner.kernels.bind_copy(x, inside)]
 
 
-def _needs_padded_copy(across: Window) -> bool:
+def _needs_padded_copy(across: SizedWindow) -> bool:
     return across.kernel > MAX_PADDED_WIDTH and across.padded > across.size
 
 
 def _plan_depthwise(
-    planner: Planner, x: Value, windows: Sequence[Window], factors: Sequence[Array | None], shape: Shape
+    planner: Planner, x: Value, windows: Sequence[SizedWindow], factors: Sequence[Array | None], shape: Shape
 ) -> Value:
     """Plan a weighted sum over each channel's windows, given weights and biases.
 
@@ -137,7 +141,10 @@ def plan_transposed_convolution(planner: Planner, layer: Layer, x: Value) -> Val
     weight, groups, channels, kernels = layer.tensors["weight"], layer["groups"], layer.shape[0], planner.kernels
     (down, across), order, padding = read_windows(layer, x.shape), move_last(len(x.shape)), layer["padding"]
     terms = np.moveaxis(weight, 1, -1).reshape(groups, len(weight) // groups, -1).swapaxes(1, 2)
-    points, zeros = (Window(down.size), Window(across.size)), np.zeros(terms.shape[:2], np.float32)
+    points, zeros = (
+        (SizedWindow.pointwise(down.size), SizedWindow.pointwise(across.size)),
+        np.zeros(terms.shape[:2], np.float32),
+    )
     parts = _plan_dense_convolution(planner, x, points, terms, zeros, (zeros.size, *x.shape[1:]))
     bias, uncropped = flush(_get_bias(layer, "bias", channels)), (channels, *(n + 2 * padding for n in layer.shape[1:]))
     *_, height, width = 1, *uncropped[1:]

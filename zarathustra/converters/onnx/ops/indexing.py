@@ -72,7 +72,7 @@ def convert_gather_nd(x: Tensor, indices: Tensor, *, batch_dims: int = 0) -> Val
 def convert_gather_elements(x: Tensor, indices: Tensor, *, axis: int = 0) -> Value:
     axis %= x.ndim
     for other in set(range(x.ndim)) - {axis}:
-        x = _take(x, range(indices.shape[other]), other)
+        x = take(x, range(indices.shape[other]), other)
     positions, groups, repeated = _split_element_indices(indices, axis)
     y = _gather(_arrange(x, groups, [axis], repeated), _wrap(positions, x.shape[axis]))
     return _restore(y, indices.shape, [*groups, axis, *repeated])
@@ -114,14 +114,10 @@ def _get_sizes(x: Tensor, axes: Sequence[int]) -> list[int]:
     return [x.shape[axis] for axis in axes]
 
 
-def _take(x: Tensor, indices: Sequence[int], axis: int) -> Tensor:
-    return take(x, indices, axis) if isinstance(x, Value) else x.take(indices, axis)
-
-
 def _arrange(x: Tensor, *parts: Sequence[int]) -> Tensor:
     """Transpose a tensor so that each list of axes can be merged into one axis, and merge them."""
     order = [axis for part in parts for axis in part]
-    moved = transpose(x, order) if isinstance(x, Value) else x.transpose(order)
+    moved = transpose(x, order)
     return moved.reshape([prod(_get_sizes(x, part)) for part in parts])
 
 
@@ -145,7 +141,7 @@ def _split_element_indices(indices: Tensor, axis: int) -> tuple[Tensor, list[int
     else:
         compact = indices
         for other in others:
-            compact = compact if np.diff(indices, axis=other).any() else _take(compact, [0], other)
+            compact = compact if np.diff(indices, axis=other).any() else take(compact, [0], other)
     groups = [other for other in others if compact.shape[other] > 1]
     repeated = [other for other in others if other not in groups]
     return _arrange(compact, [*groups, *repeated], [axis]), groups, repeated

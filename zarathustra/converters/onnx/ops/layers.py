@@ -64,10 +64,6 @@ def multiply_matrices(a: Tensor, b: Tensor) -> Value:
     return y.reshape((*rest, a.shape[-2], b.shape[-1]))
 
 
-def _transpose(x: Tensor, axes: Sequence[int]) -> Tensor:
-    return transpose(x, axes) if isinstance(x, Value) else x.transpose(axes)
-
-
 @converts("Gemm")
 def convert_gemm(
     a: Value,
@@ -79,7 +75,7 @@ def convert_gemm(
     trans_a: int = 0,
     trans_b: int = 0,
 ) -> Value:
-    left, right = (_transpose(one, (1, 0)) if is_swapped else one for one, is_swapped in ((a, trans_a), (b, trans_b)))
+    left, right = (transpose(one, (1, 0)) if is_swapped else one for one, is_swapped in ((a, trans_a), (b, trans_b)))
     y = affine(multiply_matrices(left, right), alpha)
     return y if c is None or beta == 0 else add(y, affine(c, beta) if isinstance(c, Value) else beta * c.astype(float))
 
@@ -112,7 +108,7 @@ def _contract_einsum_pair(operands: Sequence[Tensor], terms: Sequence[str], outp
     for operand, term, (before, after) in zip(operands, terms, ((rows, inner), (inner, columns)), strict=True):
         sizes |= dict(zip(term, operand.shape, strict=True))
         shape = [*(sizes[one] for one in batch), *(prod(sizes[one] for one in group) for group in (before, after))]
-        matrices.append(_transpose(operand, [*map(term.index, batch + before + after)]).reshape(shape))
+        matrices.append(transpose(operand, [*map(term.index, batch + before + after)]).reshape(shape))
     y = multiply_matrices(*matrices)
     return y.reshape((*y.shape[:-2], *(sizes[one] for one in rows + columns))), "".join(batch + rows + columns)
 

@@ -69,7 +69,7 @@ def convert_recurrence(
     require(all(map(_is_zero, initial_states[2:])), "peepholes are not supported")
     initial = [*initial_states, None, None][: 2 if call.op == "LSTM" else 1]
     if is_batch_first:
-        x, initial = transpose(x, (1, 0, 2)), [_swap_first_axes(one) for one in initial]
+        x, initial = transpose(x, (1, 0, 2)), [None if one is None else transpose(one, (1, 0, 2)) for one in initial]
     (steps, rows, _), size = x.shape, recurrence.shape[-1]
     is_whole = lengths is None or (not isinstance(lengths, Value) and (lengths == steps).all())
     results = []
@@ -109,12 +109,6 @@ def _read_layers(
         )
         for number in range(len(weight))
     ]
-
-
-def _swap_first_axes(states: Tensor | None) -> Tensor | None:
-    if isinstance(states, Value):
-        return transpose(states, (1, 0, 2))
-    return None if states is None else states.swapaxes(0, 1)
 
 
 def _is_zero(tensor: Tensor | None) -> bool:

@@ -88,8 +88,8 @@ REDUCTIONS: Final[Mapping[str, Callable[[Value, Sequence[int]], Value]]] = {
 def convert_reduction(
     x: Value, axes: Integers = (), *, keepdims: int = 1, noop_with_empty_axes: int = 0, call: Call
 ) -> Value:
-    is_exact = call.op not in ("ReduceMean", "ReduceL2", "ReduceLogSum", "ReduceLogSumExp")
-    require(is_exact or x.dtype.kind not in "iu", "integers are not supported")
+    keeps_integers = call.op not in ("ReduceMean", "ReduceL2", "ReduceLogSum", "ReduceLogSumExp")
+    require(keeps_integers or x.dtype.kind not in "iu", "integers are not supported")
     chosen = [int(axis) % x.ndim for axis in np.ravel(axes)] or ([] if noop_with_empty_axes else range(x.ndim))
     y = pool_maximum(x, chosen, call.ops) if call.op == "ReduceMax" else REDUCTIONS[call.op](x, chosen)
     return _drop_axes(y, () if keepdims else chosen)

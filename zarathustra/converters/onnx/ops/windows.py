@@ -22,31 +22,9 @@ from zarathustra.converters.onnx.views import read_constant
 from zarathustra.converters.shaping import concatenate, take, transpose
 from zarathustra.formats.ops.costs import get_integer
 from zarathustra.formats.ops.operations import MAX_DIMENSION, OPERATIONS, Integer
-from zarathustra.formats.ops.windows import WINDOW_ARGUMENTS
+from zarathustra.formats.ops.windows import WINDOW_ARGUMENTS, Window
 
 MAX_PADDED_ELEMENTS: Final = 2**21  # a quarter of what a sample may hold in memory
-
-
-@dataclass(frozen=True)
-class Window:
-    """A sliding window along one axis. `before` and `after` are the padding."""
-
-    kernel: int
-    stride: int
-    dilation: int
-    before: int
-    after: int
-
-    @property
-    def reach(self) -> int:
-        return self.dilation * (self.kernel - 1) + 1
-
-    def list_positions(self, size: int, *, ceil_mode: int = 0) -> Array:
-        """Return the input positions of each window, as windows × kernel. Those in the padding are out of range."""
-        room = size + self.before + self.after - self.reach + (self.stride - 1 if ceil_mode else 0)
-        starts = np.arange(0, room + 1, self.stride) - self.before
-        starts = starts[starts < size] if ceil_mode else starts
-        return starts[:, None] + self.dilation * np.arange(self.kernel)
 
 
 def read_windows(

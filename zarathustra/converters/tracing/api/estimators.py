@@ -46,7 +46,7 @@ def predict(model: Any, x: Block) -> Block:
     prediction = TRACE.get().estimators.convert(model, frame, TRACE.get().columns)
     if prediction.is_classifier or prediction.value.size > 1:
         raise refuse("a classifier is called in the code", "Use a StackingClassifier")
-    return x.holding(build_number(prediction.value, np.dtype(np.float64), is_exact=False)).to_array()
+    return x.holding(build_number(prediction.value, np.dtype(np.float64), has_same_bits=False)).to_array()
 
 
 def _find_cluster(centers: Array, x: Value) -> Choice:

@@ -64,8 +64,8 @@ def _sum_columns(x: Block, weights: Any = None) -> Block:
             raise refuse("dates cannot be summed", "Subtract a date, and take `.dt.days` of the difference")
     value = linear(compute_features(features), [np.ones(len(features)) if weights is None else weights])
     expected = pd.Series(rows.sum(axis=1) if weights is None else rows @ weights).infer_objects()
-    is_exact = all(one.is_discrete or has_exact_source(one) for one in features)
-    return x.holding(build_result(value, expected, are_operands_exact=is_exact))
+    has_same_bits = all(one.is_discrete or has_exact_source(one) for one in features)
+    return x.holding(build_result(value, expected, are_operands_exact=has_same_bits))
 
 
 def _sum(x: Block, *, skips_nan: bool) -> Block:
@@ -114,8 +114,8 @@ def _sort(x: Block) -> Value:
 
 def _build_column(x: Block, value: Value) -> Block:
     dtype = np.result_type(x.to_array().list_dtypes().iloc[0], np.float32)
-    is_exact = dtype == np.float32 and all(isinstance(one, Number) and compute(one)[1] for one in x.symbols)
-    return x.holding(build_number(value, dtype, is_exact=is_exact))
+    has_same_bits = dtype == np.float32 and all(isinstance(one, Number) and compute(one)[1] for one in x.symbols)
+    return x.holding(build_number(value, dtype, has_same_bits=has_same_bits))
 
 
 def _quantile(x: Block, *, skips_nan: bool, q: float = 0.5) -> Block:

@@ -97,12 +97,12 @@ traces_property("dt.tz")(lambda x: _get_moment(x).zone)
 @traces("cell.toordinal")
 def count_ordinal(x: Block) -> Block:
     days = add(dates.get_parts(_get_local(x))[0], ORDINAL)
-    return x.holding(build_number(days, np.dtype(np.int64), is_exact=True))
+    return x.holding(build_number(days, np.dtype(np.int64), has_same_bits=True))
 
 
 @traces("dt.to_julian_date")
 def count_julian_days(x: Block) -> Block:
-    days = build_number(dates.count_units(_get_local(x), Moment(1.0)), np.dtype(np.float64), is_exact=False)
+    days = build_number(dates.count_units(_get_local(x), Moment(1.0)), np.dtype(np.float64), has_same_bits=False)
     return apply_operator("add", x.holding(days), JULIAN_DAY)
 
 
@@ -150,7 +150,7 @@ def count_business_days(begindates: Any, enddates: Any) -> Block:
         first, last = (dates.get_parts(dates.to_moment(one))[0] for one in ends)
         days = add(concatenate([first, last]), add(greater(first, last), FIRST_WEEKDAY))  # numpy never counts `last`
         since_monday = add(affine(floor_divide(days, 7), 5), clip(remainder(days, 7), 0, 5))
-        return build_number(linear(since_monday, [[-1, 1]]), np.dtype(np.int64), is_exact=True)
+        return build_number(linear(since_monday, [[-1, 1]]), np.dtype(np.int64), has_same_bits=True)
 
     return broadcast(count, begindates, enddates).to_array()
 

@@ -38,7 +38,7 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.sending.transactions import Transaction
-from zarathustra.converters.forests import Tree, encode_forest
+from zarathustra.converters.graph.forests import Tree, encode_forest
 from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei

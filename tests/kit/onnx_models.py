@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from zarathustra.converters.builder import Array, Value, write_model
+from zarathustra.converters.graph.builder import Array, Value, write_model
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import (

@@ -7,11 +7,11 @@ import numpy as np
 import pandas as pd
 
 from tests.kit.shops import COLUMNS, PUBLIC, TABLE, X
-from zarathustra.converters.builder import declare_input
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import Feature, compute_features
+from zarathustra.converters.graph.builder import declare_input
+from zarathustra.converters.graph.running import Runner
 from zarathustra.converters.libraries.sklearn_code import trace
-from zarathustra.converters.running import Runner
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import Feature, compute_features
 from zarathustra.converters.tracing.symbols import locate
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawPreprocessing, Target

@@ -224,7 +224,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.competitions.test_set_copies.KeptTestSets": (
         "zarathustra.sdk.competitions.test_set_copies.LocalTestSetStore"
     ),
-    "zarathustra.converters.columns.format_some": "zarathustra.converters.columns.format_first_values",
+    "zarathustra.converters.tabular.columns.format_some": "zarathustra.converters.tabular.columns.format_first_values",
     "zarathustra.converters.onnx.ops.layers.convert_recurrence": (
         "zarathustra.converters.onnx.ops.recurrence.convert_recurrence"
     ),
@@ -378,7 +378,7 @@ RENAMED_METHODS: Final[dict[str, str]] = {
     "zarathustra.runtime.rate_limits.per_block.PerBlockLimiter.has_place": "has_capacity",
     "zarathustra.runtime.watchdog.Watchdog.keep_feeding": "run_reset_loop",
     "zarathustra.scoring.legacy_exact.graph.Graph.iter_late": "iter_deferred_outputs",
-    "zarathustra.converters.precision.Evidence.choose_reading": "infer_precision",
+    "zarathustra.converters.graph.precision.Evidence.choose_reading": "infer_precision",
     "zarathustra.signing.signer.LocalSigner.learn_votes": "import_signed_votes",
     "zarathustra.store.blocks.DirectoryBlocks.get_again": "get_and_touch",
     "zarathustra.store.blocks.DirectoryBlocks.give_again": "touch_block",

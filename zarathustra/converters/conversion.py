@@ -10,16 +10,16 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array, declare_input, require, write_model
-from zarathustra.converters.columns import Columns
+from zarathustra.converters.graph.builder import Array, declare_input, require, write_model
+from zarathustra.converters.graph.precision import READINGS, Reading, read_as_float32, read_as_float64
+from zarathustra.converters.graph.running import Runner
 from zarathustra.converters.libraries import find_converter
 from zarathustra.converters.libraries.sklearn_code import ColumnMismatch
 from zarathustra.converters.loading import OnnxFile, list_members, load_model, summarize
-from zarathustra.converters.names import are_default_names
 from zarathustra.converters.neural import convert_network, import_torch_converter, is_module, is_tabnet_estimator
 from zarathustra.converters.outputs import Adapted, Kind, Prediction, Wanted, adapt, average
-from zarathustra.converters.precision import READINGS, Reading, read_as_float32, read_as_float64
-from zarathustra.converters.running import Runner
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.names import are_default_names
 from zarathustra.converters.verification import Original, verify
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array
+from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.libraries import PACKAGES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason

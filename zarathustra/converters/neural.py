@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from zarathustra.converters.builder import Array, require
 from zarathustra.converters.encoders import find_labels, is_transformers_model, validate_encoder
+from zarathustra.converters.graph.builder import Array, require
 from zarathustra.converters.loading import OnnxFile, require_library
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import ImagePreprocessing, Preprocessing, RawPreprocessing, SentencePreprocessing

@@ -9,9 +9,9 @@ from typing import Any, Final, Literal
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, affine, clip, divide, elementwise, linear, softmax, total
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import format_first_values
+from zarathustra.converters.graph.arithmetic import add, affine, clip, divide, elementwise, linear, softmax, total
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.tabular.columns import format_first_values
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.ops.costs import Shape

@@ -9,9 +9,9 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import fill_nan
-from zarathustra.converters.builder import Array, Node, Value, sort_nodes
-from zarathustra.converters.running import Runner
+from zarathustra.converters.graph.arithmetic import fill_nan
+from zarathustra.converters.graph.builder import Array, Node, Value, sort_nodes
+from zarathustra.converters.graph.running import Runner
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 
 NEAR_TIE: Final = 1e-5  # of the largest magnitude among the scores

@@ -7,11 +7,11 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array
-from zarathustra.converters.columns import BATCH_ROWS, Columns
+from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.loading import summarize
-from zarathustra.converters.new_rows import generate_rows, is_covered, repair_dates
 from zarathustra.converters.outputs import Adapted, compute_probabilities
+from zarathustra.converters.tabular.columns import BATCH_ROWS, Columns
+from zarathustra.converters.tabular.new_rows import generate_rows, is_covered, repair_dates
 from zarathustra.converters.ties import find_near_ties
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason

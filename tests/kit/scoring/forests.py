@@ -6,7 +6,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from tests.kit.scoring.fused_graphs import RULES
-from zarathustra.converters.forests import Tree, encode_forest
+from zarathustra.converters.graph.forests import Tree, encode_forest
 from zarathustra.formats.architecture import FLOAT32, build_architecture
 from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.formats.ops.trees import Forest, read_forest

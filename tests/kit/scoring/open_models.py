@@ -7,7 +7,7 @@ from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import node
 from tests.kit.scoring.holdout import HIDDEN_ROWS, build_rows, holdout_request
-from zarathustra.converters.forests import Tree, encode_forest
+from zarathustra.converters.graph.forests import Tree, encode_forest
 from zarathustra.formats.model_file import encode_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture

@@ -14,7 +14,7 @@ from onnxruntime import InferenceSession
 from benchmarks.models.extremes import build_chain
 from tests.kit.scoring.forests import draw_forest, parse_forest, plan_forest, predict_plainly, run_forest, walk_forest
 from tests.kit.sizes import on_random_networks
-from zarathustra.converters.forests import Tree, below, encode_forest
+from zarathustra.converters.graph.forests import Tree, below, encode_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.model_file import encode_model, read_model

@@ -9,7 +9,7 @@ from tests.kit.random_features import write_function
 from tests.kit.shops import TABLE
 from tests.kit.sizes import sizes
 from tests.kit.tracing import compute, draw_unseen, find_wrong_rows, run_in_pandas
-from zarathustra.converters.new_rows import is_covered
+from zarathustra.converters.tabular.new_rows import is_covered
 from zarathustra.core.errors import Invalid
 
 pytestmark = pytest.mark.filterwarnings("ignore")

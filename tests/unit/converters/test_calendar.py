@@ -4,9 +4,9 @@ import numpy as np
 import pandas as pd
 
 from tests.kit.sizes import sizes
-from zarathustra.converters.builder import declare_input, write_model
-from zarathustra.converters.calendar import DATE_PARTS, extract_date_part
-from zarathustra.converters.shaping import concatenate, take
+from zarathustra.converters.graph.builder import declare_input, write_model
+from zarathustra.converters.graph.calendar import DATE_PARTS, extract_date_part
+from zarathustra.converters.graph.shaping import concatenate, take
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture, parse_open_architecture

@@ -8,7 +8,7 @@ from onnx import ModelProto, numpy_helper, parser
 from onnx.reference import ReferenceEvaluator
 
 from tests.kit.onnx_models import build_project, compute, list_inputs
-from zarathustra.converters.builder import Array, sort_nodes
+from zarathustra.converters.graph.builder import Array, sort_nodes
 from zarathustra.converters.onnx import convert_onnx
 from zarathustra.core.errors import Invalid
 

@@ -16,7 +16,7 @@ from onnx.backend.test.case import node as standard
 from onnx.backend.test.case.test_case import TestCase as Case
 
 from tests.kit.onnx_models import build_project, compute, list_inputs
-from zarathustra.converters.builder import Array
+from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.onnx import convert_onnx
 from zarathustra.core.errors import Invalid
 

@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from importlib import import_module
 from typing import Any, Final, Protocol, cast
 
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import Frame
 from zarathustra.converters.outputs import Prediction
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import Frame
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 

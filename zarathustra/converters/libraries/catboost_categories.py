@@ -13,14 +13,14 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, linear
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import FILL, Feature, Frame, compute_features, to_frame
-from zarathustra.converters.forests import Tree
-from zarathustra.converters.names import MISSING_LABELS, MISSING_WORDS
-from zarathustra.converters.shaping import concatenate, lookup, take
-from zarathustra.converters.splits import Forest, convert_forest
+from zarathustra.converters.graph.arithmetic import add, linear
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.forests import Tree
+from zarathustra.converters.graph.shaping import concatenate, lookup, take
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import FILL, Feature, Frame, compute_features, to_frame
+from zarathustra.converters.tabular.names import MISSING_LABELS, MISSING_WORDS
+from zarathustra.converters.tabular.splits import Forest, convert_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.scoring.float32.steps import BITS_PER_KEY

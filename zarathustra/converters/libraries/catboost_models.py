@@ -9,11 +9,9 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, elementwise
-from zarathustra.converters.builder import Array, require
-from zarathustra.converters.columns import Columns, require_numbers
-from zarathustra.converters.features import Feature, Frame
-from zarathustra.converters.forests import Tree
+from zarathustra.converters.graph.arithmetic import affine, elementwise
+from zarathustra.converters.graph.builder import Array, require
+from zarathustra.converters.graph.forests import Tree
 from zarathustra.converters.libraries.catboost_categories import (
     Dump,
     compute_counters,
@@ -21,7 +19,9 @@ from zarathustra.converters.libraries.catboost_categories import (
     list_spellings,
 )
 from zarathustra.converters.outputs import Kind, Prediction, normalize
-from zarathustra.converters.splits import Forest, convert_forest
+from zarathustra.converters.tabular.columns import Columns, require_numbers
+from zarathustra.converters.tabular.features import Feature, Frame
+from zarathustra.converters.tabular.splits import Forest, convert_forest
 
 SOFTMAX: Final = ("Logloss", "CrossEntropy", "MultiClass", "Focal")
 ONE_VERSUS_ALL: Final = "MultiClassOneVsAll"

@@ -9,13 +9,13 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, affine, clip, elementwise, multiply
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import Columns, encode_codes, require_numbers
-from zarathustra.converters.features import Feature, Frame
-from zarathustra.converters.forests import Tree
+from zarathustra.converters.graph.arithmetic import add, affine, clip, elementwise, multiply
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.forests import Tree
 from zarathustra.converters.outputs import Kind, Prediction, label_prediction, normalize
-from zarathustra.converters.splits import Forest, convert_forest
+from zarathustra.converters.tabular.columns import Columns, encode_codes, require_numbers
+from zarathustra.converters.tabular.features import Feature, Frame
+from zarathustra.converters.tabular.splits import Forest, convert_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import match_categories

@@ -5,14 +5,14 @@ from typing import Any
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, affine, is_nan, multiply, sum_trees, where
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.elementary import divide_with_remainder
-from zarathustra.converters.features import Feature, Frame, compute_features, to_frame
-from zarathustra.converters.forests import Tree, below
-from zarathustra.converters.shaping import concatenate, lookup, take
-from zarathustra.converters.splits import Forest, convert_forest, make_stump
+from zarathustra.converters.graph.arithmetic import add, affine, is_nan, multiply, sum_trees, where
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.elementary import divide_with_remainder
+from zarathustra.converters.graph.forests import Tree, below
+from zarathustra.converters.graph.shaping import concatenate, lookup, take
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import Feature, Frame, compute_features, to_frame
+from zarathustra.converters.tabular.splits import Forest, convert_forest, make_stump
 
 
 def convert_bins(step: Any, frame: Frame, columns: Columns) -> Frame:

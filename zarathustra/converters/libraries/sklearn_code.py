@@ -8,11 +8,11 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.columns import Columns, format_first_values, require_numbers
-from zarathustra.converters.features import LOG, LOG1P, SQRT, Frame, Function
 from zarathustra.converters.libraries import find_converter, find_step_converter
-from zarathustra.converters.names import are_default_names, normalize_name
 from zarathustra.converters.outputs import Prediction
+from zarathustra.converters.tabular.columns import Columns, format_first_values, require_numbers
+from zarathustra.converters.tabular.features import LOG, LOG1P, SQRT, Frame, Function
+from zarathustra.converters.tabular.names import are_default_names, normalize_name
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -20,14 +20,14 @@ from zarathustra.converters.arithmetic import (
     subtract,
     total,
 )
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import Columns, require_numbers
-from zarathustra.converters.features import ADD, Frame, compute_features, join, project, to_frame, to_vector
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.shaping import concatenate, take
 from zarathustra.converters.libraries import find_converter, sklearn_trees
 from zarathustra.converters.libraries.sklearn_code import UNNAMED, is_custom, require_fitted_columns, trace
 from zarathustra.converters.libraries.sklearn_steps import find_by_class, transform
 from zarathustra.converters.outputs import Kind, Prediction, normalize
-from zarathustra.converters.shaping import concatenate, take
+from zarathustra.converters.tabular.columns import Columns, require_numbers
+from zarathustra.converters.tabular.features import ADD, Frame, compute_features, join, project, to_frame, to_vector
 
 ACTIVATIONS: Final = {"relu": "ReLU", "tanh": "Tanh", "logistic": "Sigmoid", "exp": "Exp"}
 INVERSE_FUNCTIONS: Final[Mapping[object, Callable[[Value], Value]]] = {

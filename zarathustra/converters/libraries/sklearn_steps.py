@@ -8,10 +8,20 @@ from typing import Any, Final, TypeVar
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, clip, divide, elementwise, multiply, subtract, total
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import Columns, find_codes, require_numbers
-from zarathustra.converters.features import (
+from zarathustra.converters.graph.arithmetic import affine, clip, divide, elementwise, multiply, subtract, total
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.shaping import take
+from zarathustra.converters.libraries.sklearn_bins import convert_bins, convert_splines
+from zarathustra.converters.libraries.sklearn_code import (
+    UNNAMED,
+    convert_custom,
+    convert_function,
+    is_custom,
+    list_output_names,
+    require_fitted_columns,
+)
+from zarathustra.converters.tabular.columns import Columns, find_codes, require_numbers
+from zarathustra.converters.tabular.features import (
     ADD,
     CLIP,
     DIVIDE,
@@ -25,16 +35,6 @@ from zarathustra.converters.features import (
     to_frame,
     to_vector,
 )
-from zarathustra.converters.libraries.sklearn_bins import convert_bins, convert_splines
-from zarathustra.converters.libraries.sklearn_code import (
-    UNNAMED,
-    convert_custom,
-    convert_function,
-    is_custom,
-    list_output_names,
-    require_fitted_columns,
-)
-from zarathustra.converters.shaping import take
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 

@@ -5,14 +5,14 @@ from typing import Any
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, elementwise
-from zarathustra.converters.builder import Array, require
-from zarathustra.converters.codes import infer_gaps
-from zarathustra.converters.columns import Columns, encode_codes
-from zarathustra.converters.features import Frame
-from zarathustra.converters.forests import Tree
+from zarathustra.converters.graph.arithmetic import affine, elementwise
+from zarathustra.converters.graph.builder import Array, require
+from zarathustra.converters.graph.forests import Tree
 from zarathustra.converters.outputs import Kind, Prediction
-from zarathustra.converters.splits import Forest, convert_forest
+from zarathustra.converters.tabular.codes import infer_gaps
+from zarathustra.converters.tabular.columns import Columns, encode_codes
+from zarathustra.converters.tabular.features import Frame
+from zarathustra.converters.tabular.splits import Forest, convert_forest
 
 
 def convert_averaged(model: Any, frame: Frame, columns: Columns) -> Prediction:

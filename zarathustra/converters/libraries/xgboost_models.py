@@ -8,14 +8,14 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, elementwise
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import Columns, encode_codes, require_numbers
-from zarathustra.converters.features import FILL, Feature, Frame, project
-from zarathustra.converters.forests import Tree, below, pack_rows
+from zarathustra.converters.graph.arithmetic import affine, elementwise
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.forests import Tree, below, pack_rows
 from zarathustra.converters.libraries.ubjson import parse_ubjson
 from zarathustra.converters.outputs import Kind, Prediction, label_prediction
-from zarathustra.converters.splits import Forest, convert_forest
+from zarathustra.converters.tabular.columns import Columns, encode_codes, require_numbers
+from zarathustra.converters.tabular.features import FILL, Feature, Frame, project
+from zarathustra.converters.tabular.splits import Forest, convert_forest
 
 IDENTITY_LINK: Final = tuple(
     f"reg:{loss}error" for loss in ("squared", "squaredlog", "pseudohuber", "absolute", "quantile")

@@ -7,9 +7,9 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array, Node, Value, apply
+from zarathustra.converters.graph.builder import Array, Node, Value, apply
+from zarathustra.converters.graph.shaping import transpose
 from zarathustra.converters.onnx.views import RESHAPES, View, build_view, read_constant, read_scale, trace
-from zarathustra.converters.shaping import transpose
 
 MASKED: Final = -1e9  # models write this, or less, for minus infinity
 

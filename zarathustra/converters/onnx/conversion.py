@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 from onnx import GraphProto, ModelProto, TensorProto, helper
 
-from zarathustra.converters.builder import INPUT, Array, Value, sort_nodes
+from zarathustra.converters.graph.builder import INPUT, Array, Value, sort_nodes
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.onnx.inputs import Binding, bind_inputs, bind_tokens, list_declarations
 from zarathustra.converters.onnx.interpreter import MALFORMED, Interpreter, Result, get_result

@@ -12,8 +12,8 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import find_value
-from zarathustra.converters.builder import Array, Value
+from zarathustra.converters.graph.arithmetic import find_value
+from zarathustra.converters.graph.builder import Array, Value
 from zarathustra.converters.onnx.registry import Tensor
 
 # Ops whose constant inputs may have one row for each sample, such as position ids or a class token.

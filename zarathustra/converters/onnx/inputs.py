@@ -9,12 +9,12 @@ from typing import Final
 import numpy as np
 from onnx import ModelProto, ValueInfoProto, helper
 
-from zarathustra.converters.arithmetic import affine, fill_nan
-from zarathustra.converters.builder import Array, Value, declare_input
-from zarathustra.converters.elementary import truncate
+from zarathustra.converters.graph.arithmetic import affine, fill_nan
+from zarathustra.converters.graph.builder import Array, Value, declare_input
+from zarathustra.converters.graph.elementary import truncate
+from zarathustra.converters.graph.shaping import concatenate, lookup, squeeze_shape, take
 from zarathustra.converters.onnx.loading import iter_nodes
 from zarathustra.converters.onnx.registry import Vocabulary
-from zarathustra.converters.shaping import concatenate, lookup, squeeze_shape, take
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.nodes import Input

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from onnx import AttributeProto, FunctionProto, GraphProto, ModelProto, NodeProto, defs, helper, numpy_helper
 
-from zarathustra.converters.builder import Value, require
+from zarathustra.converters.graph.builder import Value, require
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.onnx.fixed_batch import shrink_batch, take_first_sample
 from zarathustra.converters.onnx.loading import normalize_domain, read_opsets

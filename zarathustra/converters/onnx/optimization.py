@@ -16,8 +16,8 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, to_value
-from zarathustra.converters.builder import Node, Value, materialize, sort_nodes, write_model
+from zarathustra.converters.graph.arithmetic import affine, to_value
+from zarathustra.converters.graph.builder import Node, Value, materialize, sort_nodes, write_model
 from zarathustra.converters.onnx.attention import Readers, fuse_attention
 from zarathustra.converters.onnx.receptive_field import skip_unused_steps
 from zarathustra.converters.onnx.views import MOVES, get_output, is_anchor, rebuild_linear, trace

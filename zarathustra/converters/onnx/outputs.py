@@ -8,11 +8,11 @@ from typing import Final
 import numpy as np
 from onnx import GraphProto, NodeProto, TensorProto, numpy_helper
 
-from zarathustra.converters.builder import Array, Node, Value, sort_nodes
+from zarathustra.converters.graph.builder import Array, Node, Value, sort_nodes
+from zarathustra.converters.graph.shaping import squeeze_shape
 from zarathustra.converters.onnx.interpreter import Result
 from zarathustra.converters.onnx.registry import read_attribute
 from zarathustra.converters.onnx.selections import Selection
-from zarathustra.converters.shaping import squeeze_shape
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.open_architecture import OpenArchitecture

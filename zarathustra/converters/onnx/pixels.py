@@ -11,10 +11,10 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine
-from zarathustra.converters.builder import Array, declare_input, replace_input
+from zarathustra.converters.graph.arithmetic import affine
+from zarathustra.converters.graph.builder import Array, declare_input, replace_input
+from zarathustra.converters.graph.shaping import broadcast
 from zarathustra.converters.onnx.conversion import Conversion, Run
-from zarathustra.converters.shaping import broadcast
 from zarathustra.formats.nodes import Input
 
 SCREENING_ROWS, CHOICE_ROWS = 64, 256  # for all scalings, and then for the best one against the usual one

@@ -10,9 +10,9 @@ from dataclasses import replace
 from math import gcd
 from typing import Any, Final
 
-from zarathustra.converters.builder import Node, Value, apply, materialize, require, sort_nodes
+from zarathustra.converters.graph.builder import Node, Value, apply, materialize, require, sort_nodes
+from zarathustra.converters.graph.shaping import take
 from zarathustra.converters.onnx.views import RESHAPES, get_output
-from zarathustra.converters.shaping import take
 from zarathustra.formats.ops.float32_prices import ELEMENTWISE_OPS
 from zarathustra.formats.ops.windows import Window, list_windows
 

@@ -14,8 +14,8 @@ from typing import Any, Final, TypeVar, get_args
 import numpy as np
 from onnx import AttributeProto, NodeProto, helper, numpy_helper
 
-from zarathustra.converters.arithmetic import find_value, to_value
-from zarathustra.converters.builder import Array, Value, require
+from zarathustra.converters.graph.arithmetic import find_value, to_value
+from zarathustra.converters.graph.builder import Array, Value, require
 from zarathustra.converters.onnx.runtime import evaluate_node
 from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 

@@ -9,7 +9,7 @@ import numpy as np
 from onnx import ModelProto, NodeProto, helper
 from onnx.reference import ReferenceEvaluator
 
-from zarathustra.converters.builder import Array
+from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.loading import summarize
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason

@@ -14,12 +14,12 @@ from typing import Any, Final
 import numpy as np
 from onnx import NodeProto
 
-from zarathustra.converters.builder import Array, Node, Value, require
+from zarathustra.converters.graph.builder import Array, Node, Value, require
+from zarathustra.converters.graph.shaping import lookup, take
 from zarathustra.converters.onnx.ops.elementwise import BINARY_CONDITIONS, UNARY
 from zarathustra.converters.onnx.ops.indexing import scatter_nd
 from zarathustra.converters.onnx.ops.reductions import REDUCTIONS
 from zarathustra.converters.onnx.registry import Tensor, read_attribute
-from zarathustra.converters.shaping import lookup, take
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 

@@ -18,7 +18,7 @@ from torch import Tensor, nn
 from torch.nn.utils.rnn import PackedSequence
 from torch.overrides import TorchFunctionMode
 
-from zarathustra.converters.builder import Array
+from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
 from zarathustra.converters.onnx.origins import name_function, quote_source

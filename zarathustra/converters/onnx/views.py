@@ -6,9 +6,9 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, linear
-from zarathustra.converters.builder import Array, Node, Value, require
-from zarathustra.converters.shaping import take, transpose
+from zarathustra.converters.graph.arithmetic import affine, linear
+from zarathustra.converters.graph.builder import Array, Node, Value, require
+from zarathustra.converters.graph.shaping import take, transpose
 
 RESHAPES: Final = ("Reshape", "Flatten")
 MOVES: Final = (*RESHAPES, "Transpose", "Slice", "Gather", "Expand")

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -16,9 +16,11 @@ from zarathustra.converters.arithmetic import (
     multiply,
     subtract,
 )
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.elementary import sine_of_turns
-from zarathustra.converters.features import (
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.elementary import sine_of_turns
+from zarathustra.converters.graph.precision import find_last
+from zarathustra.converters.graph.shaping import concatenate, lookup
+from zarathustra.converters.tabular.features import (
     ADD,
     CLIP,
     DIVIDE,
@@ -29,8 +31,6 @@ from zarathustra.converters.features import (
     Function,
     compute_features,
 )
-from zarathustra.converters.precision import find_last
-from zarathustra.converters.shaping import concatenate, lookup
 from zarathustra.converters.tracing.symbols import Number, run
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 

@@ -11,12 +11,12 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import FLUSH_LIMIT, add, affine, clip, sum_trees, to_value, where
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.features import FILL, WIDEN, Feature, map_values
-from zarathustra.converters.precision import find_last
-from zarathustra.converters.shaping import lookup, take
-from zarathustra.converters.splits import make_stump
+from zarathustra.converters.graph.arithmetic import FLUSH_LIMIT, add, affine, clip, sum_trees, to_value, where
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.precision import find_last
+from zarathustra.converters.graph.shaping import lookup, take
+from zarathustra.converters.tabular.features import FILL, WIDEN, Feature, map_values
+from zarathustra.converters.tabular.splits import make_stump
 from zarathustra.converters.tracing.accuracy import find_side
 from zarathustra.converters.tracing.errors import describe_line, refuse
 from zarathustra.converters.tracing.symbols import (

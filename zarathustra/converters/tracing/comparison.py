@@ -10,9 +10,9 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.builder import Array
-from zarathustra.converters.columns import BATCH_ROWS
-from zarathustra.converters.new_rows import generate_rows, is_covered
+from zarathustra.converters.graph.builder import Array
+from zarathustra.converters.tabular.columns import BATCH_ROWS
+from zarathustra.converters.tabular.new_rows import generate_rows, is_covered
 from zarathustra.converters.tracing.blocks import Block
 from zarathustra.converters.tracing.choices import MAX_WHOLE, apply_where_possible
 from zarathustra.converters.tracing.errors import SELECTING, WrongColumn, refuse, refuse_other_rows

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import pandas as pd
 
-from zarathustra.converters.calendar import extract_date_part, remainder
+from zarathustra.converters.graph.calendar import extract_date_part, remainder
 from zarathustra.converters.tracing import dates, texts
 from zarathustra.converters.tracing.choices import build_choice, tabulate
 from zarathustra.converters.tracing.errors import refuse_call

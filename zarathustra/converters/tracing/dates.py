@@ -9,7 +9,7 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -21,10 +21,10 @@ from zarathustra.converters.arithmetic import (
     to_value,
     where,
 )
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.calendar import TYPICAL_DAYS, count_days, to_typical_day
-from zarathustra.converters.elementary import absolute, floor
-from zarathustra.converters.features import Feature, compute_features
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.calendar import TYPICAL_DAYS, count_days, to_typical_day
+from zarathustra.converters.graph.elementary import absolute, floor
+from zarathustra.converters.tabular.features import Feature, compute_features
 from zarathustra.converters.tracing.choices import (
     MAX_COMBINATIONS,
     build_choice,

@@ -6,8 +6,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import FILL, IGNORED, WIDEN, Feature
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import FILL, IGNORED, WIDEN, Feature
 from zarathustra.converters.tracing.dates import DAY, get_parts, scale_unit
 from zarathustra.converters.tracing.operations import to_choice
 from zarathustra.converters.tracing.symbols import (

@@ -9,8 +9,8 @@ from typing import Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.builder import Array
-from zarathustra.converters.columns import Columns, format_first_values
+from zarathustra.converters.graph.builder import Array
+from zarathustra.converters.tabular.columns import Columns, format_first_values
 from zarathustra.converters.tracing.comparison import Comparison, Table
 from zarathustra.converters.tracing.symbols import TRACE, Choice, holds_numbers
 

@@ -7,8 +7,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters import features
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -24,8 +23,8 @@ from zarathustra.converters.arithmetic import (
     to_value,
     where,
 )
-from zarathustra.converters.builder import Value
-from zarathustra.converters.elementary import (
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.elementary import (
     absolute,
     arctangent,
     divide_with_remainder,
@@ -38,8 +37,9 @@ from zarathustra.converters.elementary import (
     softplus,
     truncate,
 )
-from zarathustra.converters.features import WIDEN, Function
-from zarathustra.converters.shaping import Operand
+from zarathustra.converters.graph.shaping import Operand
+from zarathustra.converters.tabular import features
+from zarathustra.converters.tabular.features import WIDEN, Function
 from zarathustra.converters.tracing.accuracy import correct_jumps, round_exactly
 from zarathustra.converters.tracing.symbols import TRACE, Number, build_number, compute, is_wide, to_number
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32

@@ -6,8 +6,8 @@ from typing import Any, Final
 
 import pandas as pd
 
-from zarathustra.converters.arithmetic import add, greater, where
-from zarathustra.converters.calendar import count_days, extract_date_part
+from zarathustra.converters.graph.arithmetic import add, greater, where
+from zarathustra.converters.graph.calendar import count_days, extract_date_part
 from zarathustra.converters.tracing import dates, zones
 from zarathustra.converters.tracing.choices import tabulate
 from zarathustra.converters.tracing.errors import refuse_call

@@ -9,10 +9,10 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import add, affine, clip, fill_nan, subtract
-from zarathustra.converters.builder import Value
-from zarathustra.converters.columns import explain_unknown_columns
-from zarathustra.converters.elementary import floor
+from zarathustra.converters.graph.arithmetic import add, affine, clip, fill_nan, subtract
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.elementary import floor
+from zarathustra.converters.tabular.columns import explain_unknown_columns
 from zarathustra.converters.tracing import dates, offsets, texts
 from zarathustra.converters.tracing.accuracy import compute_wave, round_exactly
 from zarathustra.converters.tracing.choices import (

@@ -15,11 +15,11 @@ from typing import Any, Final, Protocol, TypeAlias
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.columns import BATCH_ROWS, Columns
-from zarathustra.converters.features import WIDEN, Feature, Frame, compute_features
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.running import Runner
 from zarathustra.converters.outputs import Prediction
-from zarathustra.converters.running import Runner
+from zarathustra.converters.tabular.columns import BATCH_ROWS, Columns
+from zarathustra.converters.tabular.features import WIDEN, Feature, Frame, compute_features
 from zarathustra.formats.preprocessing import DATE_ORIGIN, join_dates
 
 SAMPLE_ROWS: Final = 1024

@@ -14,7 +14,7 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import where
+from zarathustra.converters.graph.arithmetic import where
 from zarathustra.converters.tracing import dates, zones
 from zarathustra.converters.tracing.choices import (
     MAX_COMBINATIONS,

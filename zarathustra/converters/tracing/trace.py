@@ -5,8 +5,8 @@ from dataclasses import replace
 from itertools import product
 from typing import Any
 
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import CLIP, FILL, WIDEN, Frame
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import CLIP, FILL, WIDEN, Frame
 from zarathustra.converters.tracing import api  # noqa: F401  (registers the handlers)
 from zarathustra.converters.tracing.blocks import Block, to_block
 from zarathustra.converters.tracing.comparison import Comparison

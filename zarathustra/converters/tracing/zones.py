@@ -6,11 +6,11 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import add, greater, sum_trees, where
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.calendar import TYPICAL_DAYS, remainder, to_typical_day
-from zarathustra.converters.shaping import lookup
-from zarathustra.converters.splits import make_stump
+from zarathustra.converters.graph.arithmetic import add, greater, sum_trees, where
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.calendar import TYPICAL_DAYS, remainder, to_typical_day
+from zarathustra.converters.graph.shaping import lookup
+from zarathustra.converters.tabular.splits import make_stump
 from zarathustra.converters.tracing import dates
 from zarathustra.converters.tracing.errors import refuse
 from zarathustra.converters.tracing.symbols import ORIGIN, Moment

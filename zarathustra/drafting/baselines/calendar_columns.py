@@ -8,10 +8,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from sklearn.base import BaseEstimator, TransformerMixin
 
-from zarathustra.converters.arithmetic import elementwise
-from zarathustra.converters.calendar import extract_date_part
-from zarathustra.converters.features import Frame, to_frame
-from zarathustra.converters.shaping import concatenate, lookup
+from zarathustra.converters.graph.arithmetic import elementwise
+from zarathustra.converters.graph.calendar import extract_date_part
+from zarathustra.converters.graph.shaping import concatenate, lookup
+from zarathustra.converters.tabular.features import Frame, to_frame
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, join_dates, locate_dates
 
 DAY_PARTS: Final = ("year", "month", "day", "day_of_week", "day_of_year")

@@ -7,8 +7,8 @@ from typing import Any, Final, Protocol
 import numpy as np
 from sklearn.linear_model import LogisticRegression, Ridge
 
-from zarathustra.converters.arithmetic import affine, clip, elementwise, to_value
-from zarathustra.converters.builder import Value, declare_input, write_model
+from zarathustra.converters.graph.arithmetic import affine, clip, elementwise, to_value
+from zarathustra.converters.graph.builder import Value, declare_input, write_model
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.network_training import compute_loss, expand_to_all_classes, has_classes
 from zarathustra.drafting.baselines.objectives import fit_constant, prepare_target

@@ -9,10 +9,10 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, elementwise, linear
-from zarathustra.converters.builder import Value, apply, declare_input
-from zarathustra.converters.running import Runner
-from zarathustra.converters.shaping import concatenate
+from zarathustra.converters.graph.arithmetic import affine, elementwise, linear
+from zarathustra.converters.graph.builder import Value, apply, declare_input
+from zarathustra.converters.graph.running import Runner
+from zarathustra.converters.graph.shaping import concatenate
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.problem import Problem, sample_rows
 from zarathustra.formats.open_architecture import parse_open_architecture

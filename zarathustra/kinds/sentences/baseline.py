@@ -6,9 +6,9 @@ from typing import Any, Final
 import numpy as np
 from scipy import sparse
 
-from zarathustra.converters.arithmetic import affine, divide, elementwise, total
-from zarathustra.converters.builder import Value
-from zarathustra.converters.shaping import lookup, take
+from zarathustra.converters.graph.arithmetic import affine, divide, elementwise, total
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.shaping import lookup, take
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.problem import Problem
 from zarathustra.formats.preprocessing import Array, SentencePreprocessing

@@ -15,8 +15,8 @@ from sklearn.pipeline import make_pipeline
 from threadpoolctl import threadpool_limits
 
 from zarathustra.converters import import_model
-from zarathustra.converters.arithmetic import to_value
-from zarathustra.converters.builder import declare_input, write_model
+from zarathustra.converters.graph.arithmetic import to_value
+from zarathustra.converters.graph.builder import declare_input, write_model
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.calendar_columns import list_calendar_steps
 from zarathustra.drafting.baselines.network_training import THREADS

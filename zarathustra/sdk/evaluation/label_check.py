@@ -12,10 +12,10 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array
-from zarathustra.converters.codes import PANDAS_MISSING
-from zarathustra.converters.columns import USE_A_PIPELINE
+from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
+from zarathustra.converters.tabular.codes import PANDAS_MISSING
+from zarathustra.converters.tabular.columns import USE_A_PIPELINE
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason

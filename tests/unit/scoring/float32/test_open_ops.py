@@ -7,8 +7,8 @@ import pytest
 from onnxruntime import InferenceSession
 
 from tests.kit.onnx_models import build_project, list_inputs
-from zarathustra.converters.builder import declare_input, write_model
-from zarathustra.converters.shaping import lookup
+from zarathustra.converters.graph.builder import declare_input, write_model
+from zarathustra.converters.graph.shaping import lookup
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.ops.contents import validate_tensors

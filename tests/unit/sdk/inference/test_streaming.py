@@ -11,8 +11,8 @@ import pytest
 from pyarrow import parquet
 
 from tests.kit.onnx_models import build_project
-from zarathustra.converters.arithmetic import fill_nan, total
-from zarathustra.converters.builder import declare_input, write_model
+from zarathustra.converters.graph.arithmetic import fill_nan, total
+from zarathustra.converters.graph.builder import declare_input, write_model
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input

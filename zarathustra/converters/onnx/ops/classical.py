@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -28,11 +28,11 @@ from zarathustra.converters.arithmetic import (
     total,
     where,
 )
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.elementary import power, truncate
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.elementary import power, truncate
+from zarathustra.converters.graph.shaping import concatenate, lookup, take
 from zarathustra.converters.onnx.ops.reductions import REDUCTIONS, divide_unless_zero, maximum
 from zarathustra.converters.onnx.registry import Call, converts
-from zarathustra.converters.shaping import concatenate, lookup, take
 
 MIN_PAIR_PROBABILITY: Final = 1e-7  # as in libsvm
 # The suffix of LabelEncoder's attributes for each type, and its default for an unknown key.

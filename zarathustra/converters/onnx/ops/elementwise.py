@@ -8,7 +8,7 @@ from typing import Any, Final
 import numpy as np
 from onnx import helper
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -23,8 +23,8 @@ from zarathustra.converters.arithmetic import (
     subtract,
     where,
 )
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.elementary import (
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.elementary import (
     MAX_MULTIPLICATIONS,
     absolute,
     expm1,
@@ -37,8 +37,8 @@ from zarathustra.converters.elementary import (
     softplus,
     truncate,
 )
+from zarathustra.converters.graph.shaping import broadcast, lookup
 from zarathustra.converters.onnx.registry import Call, Tensor, converts
-from zarathustra.converters.shaping import broadcast, lookup
 
 UNARY: Final[Mapping[str, Callable[[Value], Value]]] = {
     "Identity": lambda x: x,

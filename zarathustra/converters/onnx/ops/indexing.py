@@ -10,7 +10,7 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -25,11 +25,11 @@ from zarathustra.converters.arithmetic import (
     total,
     where,
 )
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.elementary import truncate
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.elementary import truncate
+from zarathustra.converters.graph.shaping import concatenate, embed, lookup, move_axis, squeeze_shape, take, transpose
 from zarathustra.converters.onnx.ops.layers import multiply_matrices
 from zarathustra.converters.onnx.registry import Tensor, converts
-from zarathustra.converters.shaping import concatenate, embed, lookup, move_axis, squeeze_shape, take, transpose
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 from zarathustra.formats.ops.operations import MAX_DIMENSION
 

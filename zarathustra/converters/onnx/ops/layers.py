@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     divide,
@@ -19,10 +19,10 @@ from zarathustra.converters.arithmetic import (
     to_value,
     total,
 )
-from zarathustra.converters.builder import Array, Value, apply, require
+from zarathustra.converters.graph.builder import Array, Value, apply, require
+from zarathustra.converters.graph.shaping import broadcast, squeeze_shape, take, transpose
 from zarathustra.converters.onnx.ops.elementwise import align_channels
 from zarathustra.converters.onnx.registry import ALL_OPS, Tensor, converts
-from zarathustra.converters.shaping import broadcast, squeeze_shape, take, transpose
 from zarathustra.formats.ops.operations import MAX_DIMENSION
 from zarathustra.scoring.float32.ops import EPSILON
 

@@ -8,10 +8,10 @@ from typing import Any, Final
 import numpy as np
 from onnx import helper
 
-from zarathustra.converters.arithmetic import find_value, linear, to_value
-from zarathustra.converters.builder import Array, Value, require
+from zarathustra.converters.graph.arithmetic import find_value, linear, to_value
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.shaping import broadcast, concatenate, move_axis, take, transpose
 from zarathustra.converters.onnx.registry import Call, Integers, Tensor, converts
-from zarathustra.converters.shaping import broadcast, concatenate, move_axis, take, transpose
 
 # Ops that are converted by running them on element indices, which shows where each element goes.
 TRACED_OPS: Final = ("DepthToSpace", "SpaceToDepth", "Trilu", "Compress")

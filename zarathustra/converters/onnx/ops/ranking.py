@@ -8,7 +8,7 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     FLUSH_LIMIT,
     add,
     affine,
@@ -24,11 +24,11 @@ from zarathustra.converters.arithmetic import (
     total,
     where,
 )
-from zarathustra.converters.builder import Array, Value, require
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.shaping import concatenate, move_axis
 from zarathustra.converters.onnx.ops.indexing import one_hot, select_rows
 from zarathustra.converters.onnx.ops.reductions import pool_maximum
 from zarathustra.converters.onnx.registry import ALL_OPS, Call, converts
-from zarathustra.converters.shaping import concatenate, move_axis
 from zarathustra.converters.ties import mark_ranking
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 

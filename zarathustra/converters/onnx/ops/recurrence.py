@@ -10,12 +10,21 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, elementwise, greater, linear, multiply, subtract, to_value, where
-from zarathustra.converters.builder import Array, Value, apply, require
+from zarathustra.converters.graph.arithmetic import (
+    add,
+    elementwise,
+    greater,
+    linear,
+    multiply,
+    subtract,
+    to_value,
+    where,
+)
+from zarathustra.converters.graph.builder import Array, Value, apply, require
+from zarathustra.converters.graph.shaping import concatenate, take, transpose
 from zarathustra.converters.onnx.ops.elementwise import convert_hard_sigmoid
 from zarathustra.converters.onnx.ops.indexing import convert_gather
 from zarathustra.converters.onnx.registry import Call, Tensor, converts
-from zarathustra.converters.shaping import concatenate, take, transpose
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ARCHITECTURE_3

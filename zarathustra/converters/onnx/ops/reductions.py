@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -20,11 +20,11 @@ from zarathustra.converters.arithmetic import (
     to_value,
     total,
 )
-from zarathustra.converters.builder import Array, Value, apply, require
-from zarathustra.converters.elementary import absolute
+from zarathustra.converters.graph.builder import Array, Value, apply, require
+from zarathustra.converters.graph.elementary import absolute
+from zarathustra.converters.graph.shaping import apply_along, broadcast, concatenate, move_axis, take
 from zarathustra.converters.onnx.ops.movement import apply_linear_along
 from zarathustra.converters.onnx.registry import Call, Integers, Tensor, converts
-from zarathustra.converters.shaping import apply_along, broadcast, concatenate, move_axis, take
 from zarathustra.formats.ops.float32_prices import LANES
 from zarathustra.formats.ops.operations import MAX_DIMENSION
 

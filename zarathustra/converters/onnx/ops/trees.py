@@ -6,12 +6,12 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import affine, divide, sum_trees
-from zarathustra.converters.builder import Value, require
-from zarathustra.converters.forests import Tree, below
+from zarathustra.converters.graph.arithmetic import affine, divide, sum_trees
+from zarathustra.converters.graph.builder import Value, require
+from zarathustra.converters.graph.forests import Tree, below
+from zarathustra.converters.graph.shaping import concatenate, take
 from zarathustra.converters.onnx.ops.classical import transform_scores
 from zarathustra.converters.onnx.registry import converts
-from zarathustra.converters.shaping import concatenate, take
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 
 # The names of TreeEnsemble's integer enum attributes.

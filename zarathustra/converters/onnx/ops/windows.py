@@ -12,14 +12,14 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, affine, total
-from zarathustra.converters.builder import Array, Node, Value, apply, require
+from zarathustra.converters.graph.arithmetic import add, affine, total
+from zarathustra.converters.graph.builder import Array, Node, Value, apply, require
+from zarathustra.converters.graph.shaping import concatenate, take, transpose
 from zarathustra.converters.onnx.ops.elementwise import align_channels
 from zarathustra.converters.onnx.ops.movement import pad
 from zarathustra.converters.onnx.ops.reductions import maximum
 from zarathustra.converters.onnx.registry import ALL_OPS, Call, converts
 from zarathustra.converters.onnx.views import read_constant
-from zarathustra.converters.shaping import concatenate, take, transpose
 from zarathustra.formats.ops.costs import get_integer
 from zarathustra.formats.ops.operations import MAX_DIMENSION, OPERATIONS, Integer
 from zarathustra.formats.ops.windows import WINDOW_ARGUMENTS, Window

@@ -6,11 +6,11 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import affine, greater, linear, to_value, where
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.columns import require_numbers
-from zarathustra.converters.features import Frame, compute_features
-from zarathustra.converters.shaping import take
+from zarathustra.converters.graph.arithmetic import affine, greater, linear, to_value, where
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.shaping import take
+from zarathustra.converters.tabular.columns import require_numbers
+from zarathustra.converters.tabular.features import Frame, compute_features
 from zarathustra.converters.tracing import operations
 from zarathustra.converters.tracing.blocks import Block, to_block
 from zarathustra.converters.tracing.choices import build_choice, tabulate

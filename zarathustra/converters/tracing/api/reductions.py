@@ -9,10 +9,10 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import add, greater, is_nan, linear, multiply, total, where
-from zarathustra.converters.builder import Value
-from zarathustra.converters.features import compute_features
-from zarathustra.converters.shaping import lookup, take
+from zarathustra.converters.graph.arithmetic import add, greater, is_nan, linear, multiply, total, where
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.shaping import lookup, take
+from zarathustra.converters.tabular.features import compute_features
 from zarathustra.converters.tracing.api.elementwise import (
     apply_numpy,
     apply_operator,

@@ -8,11 +8,11 @@ from typing import Any, Final
 import numpy as np
 import pandas as pd
 
-from zarathustra.converters.arithmetic import add, affine, clip, divide, elementwise, greater, linear
-from zarathustra.converters.builder import Value
-from zarathustra.converters.calendar import DATE_PARTS, FIRST_WEEKDAY, floor_divide, remainder
-from zarathustra.converters.elementary import floor
-from zarathustra.converters.shaping import concatenate
+from zarathustra.converters.graph.arithmetic import add, affine, clip, divide, elementwise, greater, linear
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.calendar import DATE_PARTS, FIRST_WEEKDAY, floor_divide, remainder
+from zarathustra.converters.graph.elementary import floor
+from zarathustra.converters.graph.shaping import concatenate
 from zarathustra.converters.tracing import dates, offsets, operations, texts, zones
 from zarathustra.converters.tracing.api.elementwise import apply_operator, to_numeric
 from zarathustra.converters.tracing.blocks import Block, broadcast, join_blocks, to_block

@@ -13,10 +13,10 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import ArrayLike
 
-from zarathustra.converters import arithmetic
-from zarathustra.converters.arithmetic import affine, clip, elementwise, fill_nan
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.shaping import concatenate, lookup, take
+from zarathustra.converters.graph import arithmetic
+from zarathustra.converters.graph.arithmetic import affine, clip, elementwise, fill_nan
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.shaping import concatenate, lookup, take
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 

@@ -9,9 +9,9 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, affine, clip, elementwise, multiply, subtract
-from zarathustra.converters.builder import Value
-from zarathustra.converters.shaping import lookup
+from zarathustra.converters.graph.arithmetic import add, affine, clip, elementwise, multiply, subtract
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.shaping import lookup
 
 ERA_DAYS: Final = 146_097  # the calendar repeats after 400 years
 CENTURY_DAYS: Final = 36_524

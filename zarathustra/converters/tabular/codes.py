@@ -10,7 +10,7 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array
+from zarathustra.converters.graph.builder import Array
 
 PANDAS_MISSING: Final = -1
 MIN_NODES: Final = 20  # so many splits rarely all agree by chance

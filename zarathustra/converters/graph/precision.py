@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array
+from zarathustra.converters.graph.builder import Array
 
 DIGITS: Final = 6  # every decimal number of this length survives a round trip through float32
 LARGEST: Final = np.finfo(np.float32).max

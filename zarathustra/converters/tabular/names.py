@@ -8,8 +8,8 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array
-from zarathustra.converters.features import IGNORED
+from zarathustra.converters.graph.builder import Array
+from zarathustra.converters.tabular.features import IGNORED
 from zarathustra.formats.preprocessing import RawColumn
 
 # Placeholders that users commonly substitute for a missing category before fitting a model.

@@ -5,10 +5,10 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import Feature
-from zarathustra.converters.running import Runner
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.running import Runner
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import Feature
 
 MIXED_ROWS: Final = 2048
 SINGLE_ROWS: Final = 1024  # in which one column is changed, for all columns together

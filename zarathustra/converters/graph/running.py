@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from zarathustra.converters.builder import INPUT, Array, Node, Value, sort_nodes
+from zarathustra.converters.graph.builder import INPUT, Array, Node, Value, sort_nodes
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer, prepare_input

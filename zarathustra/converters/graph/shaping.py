@@ -8,7 +8,7 @@ import numpy as np
 from numpy.lib.array_utils import normalize_axis_index
 from numpy.typing import ArrayLike
 
-from zarathustra.converters.builder import Array, Value, apply, require
+from zarathustra.converters.graph.builder import Array, Value, apply, require
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.operations import OPERATIONS
 

@@ -10,9 +10,9 @@ from typing import Final
 import numpy as np
 from numpy.typing import ArrayLike
 
-from zarathustra.converters.builder import Array, Value, apply
-from zarathustra.converters.forests import Tree, encode_forest
-from zarathustra.converters.shaping import (
+from zarathustra.converters.graph.builder import Array, Value, apply
+from zarathustra.converters.graph.forests import Tree, encode_forest
+from zarathustra.converters.graph.shaping import (
     Operand,
     align_shape,
     apply_along,

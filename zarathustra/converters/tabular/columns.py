@@ -7,12 +7,12 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.builder import Array, Value
-from zarathustra.converters.codes import PANDAS_MISSING, Clues, choose_numbers, find_placeholders
-from zarathustra.converters.features import FILL, IGNORED, WIDEN, Feature, Frame, compute_features
-from zarathustra.converters.names import MISSING_LABELS, MISSING_WORDS, Dummy, match_dummies, match_names
-from zarathustra.converters.precision import Evidence, Reading, read_as_float32
-from zarathustra.converters.running import Runner
+from zarathustra.converters.graph.builder import Array, Value
+from zarathustra.converters.graph.precision import Evidence, Reading, read_as_float32
+from zarathustra.converters.graph.running import Runner
+from zarathustra.converters.tabular.codes import PANDAS_MISSING, Clues, choose_numbers, find_placeholders
+from zarathustra.converters.tabular.features import FILL, IGNORED, WIDEN, Feature, Frame, compute_features
+from zarathustra.converters.tabular.names import MISSING_LABELS, MISSING_WORDS, Dummy, match_dummies, match_names
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import RawColumn, join_dates, locate_dates, match_categories

@@ -8,7 +8,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from zarathustra.converters.precision import floor_to_float32
+from zarathustra.converters.graph.precision import floor_to_float32
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.ops.open_ops import MAX_DEPTH, MAX_SPLITS

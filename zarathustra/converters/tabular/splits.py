@@ -11,12 +11,10 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import add, affine, clip, sum_trees
-from zarathustra.converters.builder import Array, Value, require
-from zarathustra.converters.columns import Columns
-from zarathustra.converters.features import FILL, Feature, Frame, map_values
-from zarathustra.converters.forests import Tree, pack_categories, pack_rows, stack_sets
-from zarathustra.converters.precision import (
+from zarathustra.converters.graph.arithmetic import add, affine, clip, sum_trees
+from zarathustra.converters.graph.builder import Array, Value, require
+from zarathustra.converters.graph.forests import Tree, pack_categories, pack_rows, stack_sets
+from zarathustra.converters.graph.precision import (
     READINGS,
     Reading,
     find_last,
@@ -25,7 +23,9 @@ from zarathustra.converters.precision import (
     read_as_float32,
     round_to_digits,
 )
-from zarathustra.converters.shaping import concatenate
+from zarathustra.converters.graph.shaping import concatenate
+from zarathustra.converters.tabular.columns import Columns
+from zarathustra.converters.tabular.features import FILL, Feature, Frame, map_values
 
 FAR: Final = 1e38  # moves a number past every threshold
 MIN_LEAF: Final = 1e-4

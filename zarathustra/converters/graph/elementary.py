@@ -6,7 +6,7 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.converters.arithmetic import (
+from zarathustra.converters.graph.arithmetic import (
     add,
     affine,
     clip,
@@ -20,8 +20,8 @@ from zarathustra.converters.arithmetic import (
     subtract,
     where,
 )
-from zarathustra.converters.builder import Value
-from zarathustra.converters.shaping import Operand, broadcast
+from zarathustra.converters.graph.builder import Value
+from zarathustra.converters.graph.shaping import Operand, broadcast
 
 MAX_MULTIPLICATIONS: Final = 8  # a higher power goes through Exp and Log
 SINE_TERMS: Final = 10  # of the Taylor series: enough for float32 from -π to π

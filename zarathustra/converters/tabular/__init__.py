@@ -1,0 +1,1 @@
+"""Connects the features that a tabular model was fitted on to the columns of a project."""

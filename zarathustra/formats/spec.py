@@ -2,9 +2,10 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
+from copy import copy
 from enum import Enum
 from functools import cached_property
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, Self, TypeAlias, TypedDict, Unpack
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
@@ -34,6 +35,13 @@ from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, par
 from zarathustra.formats.work import load_evaluator
 
 SpecFile: TypeAlias = Literal["architecture", "evaluator", "preprocessing", "metadata"]
+
+
+class SpecFiles(TypedDict, total=False):
+    architecture: bytes
+    evaluator: bytes
+    preprocessing: bytes
+    metadata: bytes
 
 
 class EntryKind(Enum):
@@ -76,26 +84,20 @@ class ProjectSpec:
     Empty `preprocessing` means that the project has no such file.
     """
 
-    def __init__(
-        self,
-        *,
-        architecture: bytes | None = None,
-        evaluator: bytes | None = None,
-        preprocessing: bytes | None = None,
-        metadata: bytes | None = None,
-    ) -> None:
-        self._files: Mapping[SpecFile, bytes | None] = {
-            "architecture": architecture,
-            "evaluator": evaluator,
-            "preprocessing": preprocessing,
-            "metadata": metadata,
-        }
+    def __init__(self, **files: Unpack[SpecFiles]) -> None:
+        self.files = files
+
+    def extend(self, **files: Unpack[SpecFiles]) -> Self:
+        """Return a copy with files that were left out so far. It keeps the other files, and their parsed forms."""
+        extended = copy(self)
+        extended.files = files | self.files
+        return extended
 
     def get_file(self, name: SpecFile) -> bytes:
         """Return the bytes of one of the project's files."""
-        if (content := self._files[name]) is None:
+        if name not in self.files:
             raise RuntimeError(f"this ProjectSpec was built without the project's {name} file")
-        return content
+        return self.files[name]
 
     @property
     def entry_kind(self) -> EntryKind:

@@ -2,7 +2,7 @@
 
 import secrets
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from enum import StrEnum
@@ -17,8 +17,7 @@ from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
-from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.measures import Measure, describe_evaluator
+from zarathustra.formats.measures import Measure
 from zarathustra.formats.model_file import Usage, measure_usage
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_parameters_limit
@@ -33,8 +32,7 @@ from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.download import fetch_files
-from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING
+from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_test_set
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
@@ -126,13 +124,13 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox.
     """
     project = await reader.market.fetch_project(project_id)
-    files = await fetch_files(reader, project_id, attachments=False)
-    require_torch(files[ARCHITECTURE])
-    architecture = parse_any_architecture(files[ARCHITECTURE])
+    artefacts = await fetch_artefacts(reader, project_id, attachments=False)
+    require_torch(artefacts.architecture)
+    architecture = artefacts.spec.architecture
     parameters = fit_submission(parameters, architecture)
-    request = _build_request(project, files, parameters)
-    if find_holdout(request.evaluator):
-        trial = await _try_in_competition(reader, project_id, project, request)
+    request = _build_request(project, artefacts, parameters)
+    if artefacts.spec.is_competition:
+        trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
         async with Scorer() as scorer:
             result, pairs = await repeat_evaluation(scorer.score, request, await scorer.start(request.architecture))
@@ -141,13 +139,12 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
         trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
         return trial
-    measure = describe_evaluator(request.evaluator, files.get(PREPROCESSING, b""), request.architecture)
     usage = measure_usage(architecture, parameters) if isinstance(architecture, OpenArchitecture) else None
-    return replace(trial, measure=measure, usage=usage)
+    return replace(trial, measure=artefacts.spec.measure, usage=usage)
 
 
 async def _try_in_competition(
-    reader: Reader, project_id: ProjectId, project: Project, request: EvaluateRequest
+    reader: Reader, project_id: ProjectId, project: Project, artefacts: Artefacts, request: EvaluateRequest
 ) -> Trial:
     """Dry-run a competition entry against the baseline, even if there is already a winner.
 
@@ -156,12 +153,12 @@ async def _try_in_competition(
     competition = await reader.holdout.fetch_competition(project_id)
     is_released = competition.is_released
     if project.champion_index:
-        limit = compute_parameters_limit(parse_any_architecture(request.architecture))
+        limit = compute_parameters_limit(artefacts.spec.architecture)
         baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=limit)
         request = replace(request, champion=baseline)
     if is_released:
         request = replace(request, data=await fetch_test_set(reader, project_id))
-        validate_test_set(Artefacts(request.architecture, request.champion, request.evaluator, b""), request.data)
+        validate_test_set(artefacts, request.data)
     result = await evaluate(score_in_process, request, "")
     scores, guaranteed = compute_scores(result), competition.details.guaranteed
     return build_competition_trial(scores, result.reason, project, is_released=is_released, guaranteed=guaranteed)
@@ -184,19 +181,19 @@ def build_competition_trial(
     return replace(trial, promotion_chance=float(trial.is_promoted), scored_on=ScoredOn.TEST_SET, reward=reward)
 
 
-def _build_request(project: Project, files: Mapping[str, bytes], parameters: bytes) -> EvaluateRequest:
+def _build_request(project: Project, artefacts: Artefacts, parameters: bytes) -> EvaluateRequest:
     return EvaluateRequest(
         input_hash=bytes(32),
-        architecture=files[ARCHITECTURE],
-        evaluator=files[EVALUATOR],
-        champion=files[CHAMPION],
+        architecture=artefacts.architecture,
+        evaluator=artefacts.evaluator,
+        champion=artefacts.parameters,
         challenger=parameters,
         seed=Seed(bytes(32)),
         rounds=project.params.rounds,
         k=count_earlier_tasks(project),
         alpha_ppm=project.params.alpha_ppm,
-        data=files.get(DATA, b""),
-        base=files.get(BASE, b""),
+        data=artefacts.data,
+        base=artefacts.base,
     )
 
 

@@ -14,12 +14,12 @@ from zarathustra.core.promotion import Scores, compute_holdout_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.data_set import load_data
-from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_plain_gain
+from zarathustra.formats.evaluators.evaluator import Evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.report import ZERO, compute_scores
-from zarathustra.formats.work import prepare_evaluator, validate_work
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.work import validate_work
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
@@ -56,8 +56,8 @@ async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers:
 
 def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
-    architecture = parse_any_architecture(artefacts.architecture)
-    evaluator = parse_evaluator(artefacts.evaluator, architecture.engine)
+    architecture = artefacts.spec.architecture
+    evaluator = artefacts.spec.evaluator
     if evaluator.holdout is None or evaluator.data is None:
         raise Invalid(Reason.BAD_EVALUATOR, NO_TEST_SET)
     validate_work(architecture, evaluator, BLOCKS)
@@ -72,8 +72,8 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
     run_self_tests()
-    architecture = parse_any_architecture(artefacts.architecture)
-    evaluator = _load_evaluator_with_test_set(architecture, artefacts.evaluator, test_set)
+    architecture = artefacts.spec.architecture
+    evaluator = _load_evaluator_with_test_set(artefacts.spec, test_set)
 
     def score(parameters: bytes) -> tuple[Micro, ...]:
         model, tensors = read_model(architecture, parameters, artefacts.base)
@@ -84,7 +84,7 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
             challenger = baseline if parameters == artefacts.parameters else score(parameters)
         except Invalid:
             return Scores(Code.INVALID, ZERO, ZERO, ZERO)
-        gain = compute_holdout_gain(baseline, challenger, is_plain=has_plain_gain(artefacts.evaluator))
+        gain = compute_holdout_gain(baseline, challenger, is_plain=artefacts.spec.has_plain_gain)
         return compute_scores(EvaluateResult(Code.VALID, None, baseline, challenger, gain))
 
     try:
@@ -95,12 +95,12 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
     return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
 
 
-def _load_evaluator_with_test_set(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
+def _load_evaluator_with_test_set(spec: ProjectSpec, test_set: bytes) -> Evaluator:
     """Load a competition's evaluator with its test set, as operators do. Raises Invalid if they would."""
-    if find_holdout(raw) is None:
+    if not spec.is_competition:
         raise Invalid(Reason.BAD_EVALUATOR, NO_TEST_SET)
     try:
-        return prepare_evaluator(architecture, raw, test_set, BLOCKS)
+        return spec.load_evaluator(test_set, BLOCKS)
     except Invalid as error:
         raise _add_error_context(UNDECLARED, error) from error
 

@@ -21,13 +21,11 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
-from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
-from zarathustra.formats.measures import Measure, describe_evaluator, format_number
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.measures import Measure, format_number
 from zarathustra.formats.model_file import measure_usage, read_model
-from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_open_architecture
-from zarathustra.formats.preprocessing import Preprocessing, RawPreprocessing, list_targets, parse_preprocessing
-from zarathustra.formats.python_evaluator import is_python
-from zarathustra.formats.work import prepare_evaluator
+from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.formats.preprocessing import Preprocessing, RawPreprocessing, list_targets
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_rows
 from zarathustra.sdk.projects.definition import Artefacts
@@ -116,9 +114,9 @@ class LabelledRows:
 
 def prepare_project(artefacts: Artefacts) -> tuple[OpenArchitecture, Evaluator]:
     """Parse an open architecture, and its JSON evaluator with the training rows. Raises Invalid."""
-    architecture = parse_open_architecture(artefacts.architecture)
-    rounds = BLOCKS if find_holdout(artefacts.evaluator) else MIN_ROUNDS
-    return architecture, prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+    architecture = artefacts.spec.open_architecture
+    rounds = BLOCKS if artefacts.spec.is_competition else MIN_ROUNDS
+    return architecture, artefacts.spec.load_evaluator(artefacts.data, rounds)
 
 
 def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
@@ -139,8 +137,7 @@ def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
         return None
     with suppress(Invalid):  # the owner's file must not keep anybody from entering
         baseline = rows.score(rows.predict(artefacts.parameters))
-    measure = describe_evaluator(artefacts.evaluator, artefacts.preprocessing, artefacts.architecture)
-    preprocessing = parse_preprocessing(artefacts.preprocessing) if artefacts.preprocessing else None
+    measure, preprocessing = artefacts.spec.measure, artefacts.spec.preprocessing
     is_useless = score <= constant or not np.ptp(outputs, axis=0).any()
     with np.errstate(all="ignore"):
         readings = list(_list_readings(rows, model, outputs, preprocessing))
@@ -149,7 +146,7 @@ def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
 
 
 def _load_rows(artefacts: Artefacts) -> LabelledRows | None:
-    if not artefacts.data or not is_open_architecture(artefacts.architecture) or is_python(artefacts.evaluator):
+    if not artefacts.data or not artefacts.spec.has_open_architecture or artefacts.spec.has_python_evaluator:
         return None
     with suppress(Invalid):
         architecture, evaluator = prepare_project(artefacts)

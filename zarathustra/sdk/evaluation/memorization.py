@@ -17,13 +17,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.goals import MAX_LOSS, Goal
-from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.python_evaluator import is_python
-from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import score_round, to_micro
 from zarathustra.sdk.projects.definition import Artefacts
 
@@ -54,10 +51,10 @@ def measure_memorization(artefacts: Artefacts, *, rounds: int) -> Recall | None:
     Returns None for a text, generated data, a hidden test set, or a Python evaluator, whose use of the data is unknown.
     Raises Invalid if the evaluator or its data is malformed.
     """
-    if not artefacts.data or is_python(artefacts.evaluator) or find_holdout(artefacts.evaluator):
+    if not artefacts.data or artefacts.spec.has_python_evaluator or artefacts.spec.is_competition:
         return None
-    architecture = parse_architecture(artefacts.architecture)
-    evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+    architecture = artefacts.spec.fixed_architecture
+    evaluator = artefacts.spec.load_evaluator(artefacts.data, rounds)
     if evaluator.data is None or evaluator.data.rows < 2 or evaluator.data.is_stream:
         return None
     recalls = [_measure_output_memorization(architecture, evaluator, evaluator.data, goal) for goal in evaluator.goals]

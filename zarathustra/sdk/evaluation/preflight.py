@@ -18,13 +18,11 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun, mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.architecture import FLOAT32
-from zarathustra.formats.measures import WORK_PER_SECOND, describe_evaluator
+from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
-from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.versions import find_level
-from zarathustra.formats.work import prepare_evaluator
+from zarathustra.formats.work import Effort, compute_work
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
@@ -36,7 +34,6 @@ from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_invalid_probes, b
 from zarathustra.sdk.evaluation.rare_data import validate_sampled_data
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
-from zarathustra.sdk.projects.defaults import compute_scoring_work
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 
 MIN_DRAWINGS: Final = 4  # number of seeds to try, each a full evaluation
@@ -113,7 +110,7 @@ async def run_evaluator_preflight(
     time for an evaluation. Errors from `open_scorer` propagate.
     """
     job = _build_job(artefacts, terms, seed)
-    engine = parse_any_architecture(artefacts.architecture).engine
+    engine = artefacts.spec.architecture.engine
     probes = build_probes(artefacts.architecture, artefacts.parameters)
     async with open_scorer() as score:
         await _require_invalid_models_rejected(score, job)
@@ -125,7 +122,7 @@ async def run_evaluator_preflight(
     if not is_slow:
         async with open_scorer() as score:
             _require_deterministic(first, await score(job))
-    if is_python(job.evaluator):
+    if artefacts.spec.has_python_evaluator:
         await validate_portability(job, first, terms.tolerance)
     _require_scores_differ(first, found)
 
@@ -163,10 +160,8 @@ async def run_competition_preflight(
     (scores,) = await score_test_set(artefacts, test_set)
     seconds = max(time.monotonic() - started, estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
-    models = (artefacts.architecture, artefacts.evaluator, artefacts.parameters)
-    job = ScoringJob(*models, terms.rounds, Seed(bytes(32)), data=artefacts.data, base=artefacts.base)
     try:
-        training = await score_in_process(job)
+        training = await asyncio.to_thread(_score_on_rows, artefacts, terms.rounds)
         validate_baseline(training.scores)
     except Invalid as error:
         why = f"the baseline cannot be scored on the training rows: {error.message}"
@@ -176,11 +171,11 @@ async def run_competition_preflight(
 
 def estimate_ceiling_seconds(artefacts: Artefacts, terms: Terms) -> float:
     """Estimate the seconds needed to score a model at the project's compute limit; 0 for a fixed architecture."""
-    if not is_open_architecture(artefacts.architecture):
+    spec = artefacts.spec
+    if not spec.has_open_architecture:
         return 0.0
-    samples = describe_evaluator(artefacts.evaluator).samples
-    work = compute_scoring_work(artefacts.architecture, samples=samples, rounds=terms.rounds)
-    calls = parse_python_evaluator(artefacts.evaluator, FLOAT32).calls if is_python(artefacts.evaluator) else 1
+    work = compute_work(spec.architecture, Effort(spec.measure.samples, terms.rounds))
+    calls = spec.python_evaluator.calls if spec.has_python_evaluator else 1
     return PRICE_MARGIN * max(calls, 1) * work / WORK_PER_SECOND
 
 
@@ -203,9 +198,9 @@ def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) 
 
 def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> ScoringJob:
     """Build the job that scores the initial model. Raises Invalid if a JSON evaluator can generate unscorable data."""
-    architecture = parse_any_architecture(artefacts.architecture)
-    if not is_python(artefacts.evaluator):
-        evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, terms.rounds)
+    architecture = artefacts.spec.architecture
+    if not artefacts.spec.has_python_evaluator:
+        evaluator = artefacts.spec.load_evaluator(artefacts.data, terms.rounds)
         validate_sampled_data(architecture, evaluator, terms.rounds)
     return ScoringJob(
         architecture=artefacts.architecture,
@@ -311,15 +306,16 @@ async def score_in_process(job: ScoringJob) -> ModelRun:
 
     Raises Invalid if the model cannot be scored.
     """
+    spec = ProjectSpec(architecture=job.architecture, evaluator=job.evaluator)
+    artefacts = Artefacts.from_spec(spec, job.parameters, data=job.data, base=job.base)
+    return await asyncio.to_thread(_score_on_rows, artefacts, job.rounds)
 
-    def score() -> ModelRun:
-        run_self_tests()
-        architecture = parse_any_architecture(job.architecture)
-        evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
-        model, tensors = read_model(architecture, job.parameters, job.base)
-        return score_blocks(model, build_graph(model, tensors), evaluator)
 
-    return await asyncio.to_thread(score)
+def _score_on_rows(artefacts: Artefacts, rounds: int) -> ModelRun:
+    run_self_tests()
+    evaluator = artefacts.spec.load_evaluator(artefacts.data, rounds)
+    model, tensors = read_model(artefacts.spec.architecture, artefacts.parameters, artefacts.base)
+    return score_blocks(model, build_graph(model, tensors), evaluator)
 
 
 @asynccontextmanager

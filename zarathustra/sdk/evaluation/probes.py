@@ -13,10 +13,12 @@ from numpy.typing import NDArray
 from safetensors.numpy import load, save
 
 from zarathustra.drafting.baselines.networks import build_random_parameters
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.model_file import GRAPH_KEY, encode_model
-from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
-from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
+from zarathustra.formats.open_architecture import (
+    OpenArchitecture,
+    parse_any_architecture,
+)
+from zarathustra.formats.parameters import MAX_MAGNITUDE, parse_trained
 from zarathustra.formats.tensor_file import read_metadata
 
 NEIGHBOUR: Final = "neighbour"  # the baseline with slightly perturbed weights
@@ -26,10 +28,10 @@ SCALE: Final = 4.0
 
 def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     """Build valid but untrained probe models by name: constant, random, scaled up, and a perturbed baseline."""
-    if is_open_architecture(architecture):
+    if isinstance(parsed := parse_any_architecture(architecture), OpenArchitecture):
         factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
-        return {name: _scale_outputs(architecture, initial, factor) for name, factor in factors.items()}
-    weights = _parse_weights(architecture, initial)
+        return {name: _scale_outputs(parsed, initial, factor) for name, factor in factors.items()}
+    weights = parse_trained(parsed, initial)
     random = np.random.default_rng(0)
     return {
         "constant": build_random_parameters(architecture, seed=0, scale=0.0),
@@ -43,21 +45,21 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
 
 def build_invalid_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     """Build invalid probe models by name, which every evaluator must reject."""
-    if is_open_architecture(architecture):
-        return {"NaN": _scale_outputs(architecture, initial, np.nan)}
-    weights = _parse_weights(architecture, initial)
+    if isinstance(parsed := parse_any_architecture(architecture), OpenArchitecture):
+        return {"NaN": _scale_outputs(parsed, initial, np.nan)}
+    weights = parse_trained(parsed, initial)
     return {
         "NaN": save({name: np.full_like(values, np.nan) for name, values in weights.items()}),
         "oversized": save({name: np.repeat(values, 2, axis=0) for name, values in weights.items()}),
     }
 
 
-def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
+def _scale_outputs(project: OpenArchitecture, model: bytes, factor: float) -> bytes:
     """Append a node that multiplies a model's outputs by `factor`.
 
     Scaling its tensors instead could corrupt indices.
     """
-    project, graph = parse_open_architecture(architecture), json.loads(read_metadata(model)[GRAPH_KEY])
+    graph = json.loads(read_metadata(model)[GRAPH_KEY])
     names = {node["id"]: f"probed_{number}" for number, node in enumerate(graph["nodes"])}  # frees the outputs' ids
     nodes = [
         {**node, **{key: names[node[key]] for key in ("id", "weights") if key in node}}
@@ -73,10 +75,6 @@ def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
         nodes.append({"id": output.id, "op": "Affine", "in": [names[source]], "args": {"shape": shape, "shift": False}})
         tensors[f"{output.id}.scale"] = np.full(shape, factor, np.float32)
     return encode_model(nodes, project.outputs, tensors)
-
-
-def _parse_weights(architecture: bytes, parameters: bytes) -> Tensors:
-    return parse_trained(parse_architecture(architecture), parameters)
 
 
 def _encode_weights(weights: Mapping[str, NDArray[Any]]) -> bytes:

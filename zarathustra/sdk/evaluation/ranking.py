@@ -14,11 +14,9 @@ from numpy.typing import NDArray
 
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
-from zarathustra.formats.python_evaluator import is_python
-from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import MICRO
 from zarathustra.sdk.projects.definition import Artefacts
 
@@ -56,10 +54,10 @@ def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:
     Only projects with one output and augmented public rows of up to MAX_COLUMNS numbers are tested. Raises Invalid if
     the evaluator or its data is malformed.
     """
-    if not artefacts.data or is_python(artefacts.evaluator):
+    if not artefacts.data or artefacts.spec.has_python_evaluator:
         return None
-    architecture = parse_architecture(artefacts.architecture)
-    evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+    architecture = artefacts.spec.fixed_architecture
+    evaluator = artefacts.spec.load_evaluator(artefacts.data, rounds)
     data = evaluator.data
     if data is None or not _is_testable(architecture, evaluator, data):
         return None

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
+from typing import Any, Self
 
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
@@ -29,6 +30,14 @@ class Artefacts:
     preprocessing: bytes = b""
     leaderboard: bytes = b""
     attachments: Mapping[str, bytes] = field(default_factory=dict, hash=False)  # named by the preprocessing file
+
+    @classmethod
+    def from_spec(cls, spec: ProjectSpec, parameters: bytes, **others: Any) -> Self:
+        """Add a model and other large files to a spec. A file that it lacks is empty here, and stays unknown to it."""
+        fields: dict[str, Any] = {"metadata": b"", **spec.files, **others}
+        artefacts = cls(parameters=parameters, **fields)
+        vars(artefacts)["spec"] = spec
+        return artefacts
 
     @cached_property
     def spec(self) -> ProjectSpec:

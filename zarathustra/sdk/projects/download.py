@@ -1,6 +1,7 @@
 """Downloads the artefacts of a published project."""
 
 from collections.abc import Mapping
+from functools import partial
 from typing import get_args
 
 from zarathustra.core.project import Project
@@ -8,9 +9,9 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
-from zarathustra.formats.preprocessing import find_attachments
-from zarathustra.formats.spec import ProjectSpec, SpecFile
+from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, METADATA, PREPROCESSING
 from zarathustra.sdk.projects.listing import fetch_metadata_file
 from zarathustra.sdk.projects.preprocessing import fetch_linked_preprocessing
@@ -26,7 +27,7 @@ async def fetch_spec(
     Raises Retry if no IPFS node serves a file.
     """
     project, fetch = project or await reader.market.fetch_project(project_id), reader.artefacts.fetch
-    wanted, files = names or get_args(SpecFile), {}
+    wanted, files = names or get_args(SpecFile), SpecFiles()
     if "architecture" in wanted:
         files["architecture"] = await fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     if "evaluator" in wanted:
@@ -38,26 +39,32 @@ async def fetch_spec(
     return ProjectSpec(**files)
 
 
+async def fetch_artefacts(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Artefacts:
+    """Download a project's artefacts, with the current champion instead of the initial model."""
+    spec, fetch = await fetch_spec(reader, project_id), partial(reader.artefacts.fetch, max_bytes=MAX_PARAMETERS_BYTES)
+    return Artefacts.from_spec(
+        spec,
+        base=await fetch_referenced_file(reader, spec.get_file("architecture")),
+        data=await fetch_referenced_file(reader, spec.get_file("evaluator")),
+        attachments={name: await fetch(cid) for name, cid in spec.attachments.items()} if attachments else {},
+        parameters=await fetch(await reader.market.fetch_champion_cid(project_id)),
+    )
+
+
 async def fetch_files(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Mapping[str, bytes]:
     """Download a project's artefacts by file name, with the current champion instead of the initial model."""
-    project = await reader.market.fetch_project(project_id)
-    fetch = reader.artefacts.fetch
-    architecture = await fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    evaluator = await fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-    metadata = await fetch_metadata_file(reader, project_id, project)
-    named = {
-        BASE: await fetch_referenced_file(reader, architecture),
-        DATA: await fetch_referenced_file(reader, evaluator),
-        PREPROCESSING: await fetch_linked_preprocessing(reader, metadata),
-    }
-    for name, cid in find_attachments(named[PREPROCESSING]).items() if attachments else ():
-        named[name] = await fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+    return name_files(await fetch_artefacts(reader, project_id, attachments=attachments))
+
+
+def name_files(artefacts: Artefacts) -> dict[str, bytes]:
+    """Return downloaded artefacts by their file names in a pulled folder."""
+    optional = {BASE: artefacts.base, DATA: artefacts.data, PREPROCESSING: artefacts.preprocessing}
     return {
-        ARCHITECTURE: architecture,
-        EVALUATOR: evaluator,
-        **{name: content for name, content in named.items() if content},
-        METADATA: metadata,
-        CHAMPION: await fetch(await reader.market.fetch_champion_cid(project_id), max_bytes=MAX_PARAMETERS_BYTES),
+        ARCHITECTURE: artefacts.architecture,
+        EVALUATOR: artefacts.evaluator,
+        **{name: content for name, content in {**optional, **artefacts.attachments}.items() if content},
+        METADATA: artefacts.metadata,
+        CHAMPION: artefacts.parameters,
     }
 
 

@@ -8,11 +8,10 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
-from zarathustra.formats.measures import Measure, describe_evaluator
+from zarathustra.formats.measures import Measure
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import METADATA_SECONDS
-from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 
 UNKNOWN_MEASURE: Final = Measure(kind="", metric="", words="", best=None, samples=0)
 
@@ -26,10 +25,7 @@ async def fetch_measure(reader: Reader, project_id: ProjectId) -> Measure:
     """Return a project's metric for displaying scores, or UNKNOWN_MEASURE if its files cannot be fetched quickly."""
     try:
         async with asyncio.timeout(METADATA_SECONDS):
-            params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
-            evaluator = await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-            architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-            return describe_evaluator(evaluator, await fetch_preprocessing(reader, project_id), architecture)
+            return (await fetch_spec(reader, project_id)).measure
     except (ZarathustraError, TimeoutError):
         return UNKNOWN_MEASURE
 
@@ -42,6 +38,5 @@ async def fetch_test_set(reader: Reader, project_id: ProjectId) -> bytes:
     competition = await reader.holdout.fetch_competition(project_id)
     if not competition.is_released:
         raise Invalid(Reason.WRONG_PHASE, "the project has no released test set", project_id=project_id)
-    project = await reader.market.fetch_project(project_id)
-    evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    evaluator = (await fetch_spec(reader, project_id, "evaluator")).get_file("evaluator")
     return await reader.artefacts.fetch(find_test_set_cid(evaluator, competition.data), max_bytes=MAX_DATA_BYTES)

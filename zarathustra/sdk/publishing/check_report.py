@@ -11,9 +11,8 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Micro
 from zarathustra.formats.measures import ONE, Ceilings, Measure
-from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_graph
-from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
+from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.sdk.competitions.margins import describe_entry_rules
 from zarathustra.sdk.evaluation.memorization import Recall
@@ -71,7 +70,7 @@ class CheckReport:
 
 def _to_document(report: CheckReport) -> dict[str, object]:
     project = report.project
-    architecture, terms, tried = parse_any_architecture(project.artefacts.architecture), project.terms, report.tried
+    architecture, terms, tried = project.spec.architecture, project.terms, report.tried
     ceilings = None
     if isinstance(architecture, OpenArchitecture):
         ceilings = {"max_bytes": architecture.max_bytes, "max_work": architecture.max_work}
@@ -112,9 +111,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
     else:
         rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
         rows["level"] = _describe_level(project)
-        rows["uploads"] = (
-            parse_metadata(project.artefacts.metadata).drop_box or "the operators' gateways or upload service"
-        )
+        rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
     return rows | {
         "terms": "accepted",
         **({"pool": f"{terms.currency.format(terms.pool)}: pays rewards"} if terms.pool else {}),
@@ -127,7 +124,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
 
 def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[str, str]:
     """Describe what a competition offers and what its owner commits to, by topic. `baseline` is the score to beat."""
-    terms, licence = project.terms, parse_metadata(project.artefacts.metadata).licence
+    terms, licence = project.terms, project.spec.metadata.licence
     licensed = "code" if project.measure.is_predictions else "model"
     rules = {
         "rewards": describe_rewards(terms, project.measure, baseline),
@@ -160,7 +157,7 @@ def _list_warnings(report: CheckReport) -> list[str]:
         warnings.append(
             "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
         )
-    estimate = parse_metadata(project.artefacts.metadata).baseline_score
+    estimate = project.spec.metadata.baseline_score
     loss = compute_loss(project.measure, tried.test_score)
     low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
     if high > MAX_LOSS_RATIO * low + MIN_FULL_GAIN:
@@ -175,7 +172,7 @@ def _list_warnings(report: CheckReport) -> list[str]:
 
 
 def _describe_artefacts(project: LocalProject) -> dict[str, str]:
-    architecture, model = parse_any_architecture(project.artefacts.architecture), project.artefacts.parameters
+    architecture, model = project.spec.architecture, project.artefacts.parameters
     if not isinstance(architecture, OpenArchitecture):
         return {
             "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
@@ -194,7 +191,7 @@ def _describe_fee(project: LocalProject, tried: Preflight | CompetitionPreflight
     text = f"{terms.currency.format(terms.fee)} per evaluation"
     if isinstance(tried, Reason):
         return text
-    if not is_open_architecture(architecture):
+    if not project.spec.has_open_architecture:
         return f"{text}, which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
     usual = choose_fee(
         architecture, samples=project.measure.samples, rounds=terms.rounds, is_competition=bool(project.test_set)
@@ -220,7 +217,7 @@ def _describe_scoring(
         blocks = f"operators need {time}, and the network allows {terms.attempt_blocks * terms.max_attempts:,}"
     else:
         blocks = f"an attempt needs {time}, and attempt_blocks is {terms.attempt_blocks}"
-    model = "for the largest entry" if is_open_architecture(project.artefacts.architecture) else "per model here"
+    model = "for the largest entry" if project.spec.has_open_architecture else "per model here"
     return {**rows, "time": f"{tried.seconds:.1f} s {model}; {blocks}"}
 
 

@@ -17,9 +17,8 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.files.user_files import read_file
-from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain
-from zarathustra.formats.measures import Measure, describe_evaluator, describe_test_data
-from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.measures import Measure, describe_test_data
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import load_public_split
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
@@ -97,20 +96,24 @@ class LocalProject:
     gas: GasQuote | None = None
 
     @property
+    def spec(self) -> ProjectSpec:
+        return self.artefacts.spec
+
+    @property
     def warnings(self) -> list[str]:
         """The protections that this competition would be published without, and a fee that does not cover gas."""
-        has_no_key = bool(self.test_set) and parse_metadata(self.artefacts.metadata).release_key is None
+        has_no_key = bool(self.test_set) and self.spec.metadata.release_key is None
         low_fee = check_gas(self.terms.fee, self.terms.currency, self.gas)
         return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key + low_fee
 
     @property
     def measure(self) -> Measure:
-        return describe_evaluator(self.artefacts.evaluator, self.artefacts.preprocessing, self.artefacts.architecture)
+        return self.spec.measure
 
     @property
     def has_network_tasks(self) -> bool:
         """Whether the network, and not the owner, decides how long operators have for an evaluation."""
-        return self.rules is not None or has_plain_gain(self.artefacts.evaluator)
+        return self.rules is not None or self.spec.has_plain_gain
 
     @property
     def test_data(self) -> str:
@@ -149,7 +152,7 @@ async def plan_free_entry(
         return None
     terms, cost = project.terms, await quote_project(reader, account, project.terms)
     request = build_request(
-        account, terms, project.artefacts.architecture, entrants=budget.entrants, is_invited=terms.invited_entries > 0
+        account, terms, project.spec.architecture, entrants=budget.entrants, is_invited=terms.invited_entries > 0
     )
     reserved = cost.gas_cost + (0 if payment.is_begun else cost.needed)  # gas once more, for releasing the test set
     return choose_relayers(request, await fetch_quotes(reader.network, request), budget, funds=cost.balance - reserved)
@@ -178,9 +181,9 @@ def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
     if is_competition(artefacts, terms):
         validate_competition_terms(artefacts, terms)
     check_artefacts(artefacts, rounds=terms.rounds)
-    if terms.guaranteed and not has_plain_gain(artefacts.evaluator):
+    if terms.guaranteed and not artefacts.spec.has_plain_gain:
         raise Invalid(Reason.BAD_TERMS, "prize: this evaluator scores a proven gain; run `project init` with --prize")
-    if find_holdout(artefacts.evaluator):
+    if artefacts.spec.is_competition:
         path = test_set or locate_test_set(folder)
         project = LocalProject(folder, artefacts, terms, _load_test_set(artefacts, path), path)
         return replace(project, leaderboard_labels=_load_labels(artefacts, path, locate_test_set(folder)))
@@ -213,7 +216,7 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
 
 def _load_labels(artefacts: Artefacts, *test_sets: Path) -> bytes:
     """Read the labels of the public leaderboard, which lie beside the test set or where `project init` put them."""
-    if (split := parse_metadata(artefacts.metadata).leaderboard) is None:
+    if (split := artefacts.spec.metadata.leaderboard) is None:
         return b""
     paths = [locate_leaderboard_labels(one) for one in test_sets]
     for path in filter(Path.exists, paths):

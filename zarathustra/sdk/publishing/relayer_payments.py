@@ -9,12 +9,12 @@ from zarathustra.chain.sending.pool import AccountView
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, sign_in
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.publishing.relayer_quotes import (
     PAID_RELAYERS,
     FreeEntryPlan,
@@ -52,7 +52,7 @@ async def plan_late_payments(
     if not competition.deadline or competition.phase.is_over:
         raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a running competition")
     project, view = await reader.market.fetch_project(project_id), AccountView(reader.rpc, account)
-    architecture = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    architecture = (await fetch_spec(reader, project_id, "architecture", project=project)).architecture
     request = build_request(
         project.owner, project.params, architecture, entrants=budget.entrants, is_invited=competition.slots > 0
     )

@@ -10,7 +10,7 @@ from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, format_ether
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
-from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS, DEFAULT_MODEL_BYTES, QuoteRequest
 from zarathustra.relaying.responses import PROTOCOL
@@ -127,19 +127,19 @@ class FreeEntryPlan:
 
 
 def build_request(
-    owner: Address, terms: Terms | ProjectParams, architecture: bytes, *, entrants: int, is_invited: bool
+    owner: Address, terms: Terms | ProjectParams, architecture: AnyArchitecture, *, entrants: int, is_invited: bool
 ) -> QuoteRequest:
     """Describe a competition for a quote."""
     size = _estimate_model_bytes(architecture)
     return QuoteRequest(owner, terms.token, terms.max_reward, terms.bond, entrants, size, is_invited)
 
 
-def _estimate_model_bytes(architecture: bytes) -> int:
+def _estimate_model_bytes(architecture: AnyArchitecture) -> int:
     """Estimate a typical entry's size, which is far below the ceiling."""
-    parsed = parse_any_architecture(architecture)
-    if not isinstance(parsed, OpenArchitecture):
-        return max(DEFAULT_MODEL_BYTES, 4 * parsed.parameters)
-    return FINE_TUNED_BYTES if parsed.max_bytes >= PRETRAINED_BYTES else min(parsed.max_bytes, DEFAULT_MODEL_BYTES)
+    if not isinstance(architecture, OpenArchitecture):
+        return max(DEFAULT_MODEL_BYTES, 4 * architecture.parameters)
+    limit = architecture.max_bytes
+    return FINE_TUNED_BYTES if limit >= PRETRAINED_BYTES else min(limit, DEFAULT_MODEL_BYTES)
 
 
 async def fetch_quotes(

@@ -3,7 +3,7 @@
 import asyncio
 import os
 from contextlib import nullcontext, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
 
@@ -13,17 +13,14 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.files.weights import encode_model
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
-from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
-from zarathustra.formats.preprocessing import PredictionFiles, find_prediction_files, parse_preprocessing
-from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
+from zarathustra.formats.preprocessing import PredictionFiles
+from zarathustra.formats.spec import EntryKind
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.download import fetch_referenced_file
-from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
+from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 
 if TYPE_CHECKING:  # the converters are imported lazily, because files of predictions need none
     from zarathustra.sdk.evaluation.label_check import LabelCheck
@@ -43,8 +40,7 @@ class CheckedModel:
 
 async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchitecture:
     """Download and parse a project's architecture."""
-    cid = (await reader.market.fetch_project(project_id)).params.architecture_cid
-    return parse_any_architecture(await reader.artefacts.fetch(cid, max_bytes=MAX_ARCHITECTURE_BYTES))
+    return (await fetch_spec(reader, project_id, "architecture")).architecture
 
 
 async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tuple[bytes, Usage | None]:
@@ -57,7 +53,7 @@ async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tu
 
     Raises Invalid if the model is unsupported or does not fit the project.
     """
-    return await _convert(reader, project_id, model, None)
+    return await _convert(reader, project_id, model, await fetch_architecture(reader, project_id), None)
 
 
 async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *, force: bool = False) -> CheckedModel:
@@ -65,31 +61,31 @@ async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *
 
     With `force`, a file that is already converted goes on without the check if the rows cannot be downloaded.
     """
-    artefacts = None
-    if isinstance(await fetch_architecture(reader, project_id), OpenArchitecture):
+    architecture, artefacts = await fetch_architecture(reader, project_id), None
+    if isinstance(architecture, OpenArchitecture):
         with suppress(Retry) if force else nullcontext():
             artefacts = await _fetch_artefacts(reader, project_id)
-    content, usage = await _convert(reader, project_id, model, artefacts)
-    if artefacts is None or not artefacts.data or find_prediction_files(artefacts.preprocessing):
+    content, usage = await _convert(reader, project_id, model, architecture, artefacts)
+    if artefacts is None or not artefacts.data or artefacts.spec.entry_kind is not EntryKind.MODEL:
         return CheckedModel(content, usage, None)
     from zarathustra.sdk.evaluation.label_check import check_labels
 
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
-        artefacts = replace(artefacts, parameters=await _fetch_model_to_beat(reader, project_id, artefacts))
+        to_beat = await _fetch_model_to_beat(reader, project_id, artefacts)
+        artefacts = Artefacts.from_spec(artefacts.spec, to_beat, data=artefacts.data)
     return CheckedModel(content, usage, await asyncio.to_thread(check_labels, artefacts, content))
 
 
 async def _convert(
-    reader: Reader, project_id: ProjectId, model: Any, artefacts: Artefacts | None
+    reader: Reader, project_id: ProjectId, model: Any, architecture: AnyArchitecture, artefacts: Artefacts | None
 ) -> tuple[bytes, Usage | None]:
-    architecture = await fetch_architecture(reader, project_id)
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
         _require_weights_only(model, content)
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
-        if setup := find_prediction_files(artefacts.preprocessing):
+        if setup := artefacts.spec.prediction_files:
             return await _convert_predictions(reader, artefacts, architecture, setup, model), None
         content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model)
     return content, measure_usage(architecture, content)
@@ -101,7 +97,7 @@ async def _convert_predictions(
     from zarathustra.sdk.predictions.entries import convert_predictions, load_template  # pyarrow is slow to import
 
     sample = await reader.artefacts.fetch(Cid(setup.sample), max_bytes=MAX_PARAMETERS_BYTES)
-    metric = parse_evaluator(artefacts.evaluator, architecture.engine).goals[0].definition
+    metric = artefacts.spec.evaluator.goals[0].definition
     return await asyncio.to_thread(
         lambda: convert_predictions(table, load_template(setup, metric, architecture, sample))
     )
@@ -125,17 +121,13 @@ def _require_weights_only(model: Any, content: bytes) -> None:
 
 async def _fetch_artefacts(reader: Reader, project_id: ProjectId) -> Artefacts:
     """Download the files that describe a project's inputs and labels."""
-    params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
-    architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    evaluator = await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-    data = b"" if is_python(evaluator) else await fetch_referenced_file(reader, evaluator)
-    return Artefacts(
-        architecture, b"", evaluator, b"", data, preprocessing=await fetch_preprocessing(reader, project_id)
-    )
+    spec = await fetch_spec(reader, project_id)
+    data = b"" if spec.has_python_evaluator else await fetch_referenced_file(reader, spec.get_file("evaluator"))
+    return Artefacts.from_spec(spec, b"", data=data)
 
 
 async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts: Artefacts) -> bytes:
-    if find_holdout(artefacts.evaluator):
+    if artefacts.spec.is_competition:
         cid = (await reader.market.fetch_project(project_id)).params.parameters_cid
     else:
         cid = await reader.market.fetch_champion_cid(project_id)
@@ -148,12 +140,12 @@ def _import_for_project(artefacts: Artefacts, architecture: OpenArchitecture, mo
     rows: Any = None
     targets = None
     outputs: Literal["logits", "values"] | None = None
-    if not is_python(artefacts.evaluator):  # the inputs of a Python evaluator are unknown until it runs
-        evaluator = parse_evaluator(artefacts.evaluator, architecture.engine)
+    if not artefacts.spec.has_python_evaluator:  # the inputs of a Python evaluator are unknown until it runs
+        evaluator = artefacts.spec.evaluator
         rows = decode_arrays(artefacts.data) if artefacts.data else evaluator.draw(architecture.inputs, SAMPLE_KEY)
         if len(evaluator.goals) == 1:
             outputs = "values" if evaluator.goals[0].definition.is_regression else "logits"
         if artefacts.preprocessing and artefacts.data:  # only then do classes have names
             targets = rows.get(TARGET)
-    preprocessing = parse_preprocessing(artefacts.preprocessing) if artefacts.preprocessing else None
+    preprocessing = artefacts.spec.preprocessing
     return import_model(model, architecture, rows=rows, preprocessing=preprocessing, outputs=outputs, targets=targets)

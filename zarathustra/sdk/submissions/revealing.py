@@ -22,11 +22,10 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
-from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.contributor import find_submission, read_saved_parameters, show
 from zarathustra.sdk.submissions.retrying import Notice, Notify, can_never_reveal, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -176,5 +175,4 @@ class Revealer:
 
 async def has_python_evaluator(reader: Reader, project_id: ProjectId) -> bool:
     """Return whether a project is scored by its owner's code."""
-    params = (await reader.market.fetch_project(project_id)).params
-    return is_python(await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES))
+    return (await fetch_spec(reader, project_id, "evaluator")).has_python_evaluator

@@ -11,8 +11,7 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Seed
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
-from zarathustra.formats.measures import describe_evaluator
-from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.evaluation.label_check import LabelledRows, check_labels, prepare_project
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, CHAMPION, DATA, EVALUATOR, INITIAL, PREPROCESSING
@@ -46,10 +45,10 @@ class OpenFolder:
         architecture, evaluator = ((self._folder / name).read_bytes() for name in (ARCHITECTURE, EVALUATOR))
         data, preprocessing = self._read_optional(DATA), self._read_optional(PREPROCESSING)
         baseline = self._read_optional(CHAMPION) or self._read_optional(INITIAL)
-        self._artefacts = Artefacts(architecture, baseline, evaluator, b"", data, preprocessing=preprocessing)
+        spec = ProjectSpec(architecture=architecture, evaluator=evaluator, preprocessing=preprocessing)
+        self._artefacts = Artefacts.from_spec(spec, baseline, data=data)
         self._architecture, prepared = prepare_project(self._artefacts)
-        self._preprocessing = parse_preprocessing(preprocessing) if preprocessing else None
-        self._measure = describe_evaluator(evaluator, preprocessing, architecture)
+        self._preprocessing, self._measure = spec.preprocessing, spec.measure
         samples = self._load_samples(prepared)
         (self._goal,) = prepared.goals
         (self.targets,) = prepared.compute_targets(samples)

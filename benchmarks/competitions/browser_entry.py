@@ -21,7 +21,7 @@ from tests.kit.chain.market import deploy_record, open_market
 from tests.kit.portal.uploads import UploadScene, open_upload_scene
 from tests.kit.prediction_files import build, get_template, make_solution
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.sdk.predictions.entries import convert_predictions
+from zarathustra.kinds.predictions.entries import convert_predictions
 
 ROWS: Final = 250_000
 RUNS: Final = 3

@@ -23,7 +23,7 @@ from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
 from zarathustra.formats.open_architecture import MAX_OUTPUT, parse_open_architecture
 from zarathustra.formats.preprocessing import find_prediction_files
 from zarathustra.formats.tensor_file import find_shapes, read_tensors
-from zarathustra.starter_kit.predictions import choose_form, describe_columns, list_classes
+from zarathustra.kinds.predictions.description import choose_form, describe_columns, list_classes
 from zarathustra.starter_kit.table import INPUT
 from zarathustra.store.port import ArtefactReader
 

@@ -9,9 +9,9 @@ from zarathustra.drafting.options import Options
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import find_prediction_files
+from zarathustra.kinds.predictions.entries import Template, load_template
 from zarathustra.sdk.competitions.creation import build_competition
 from zarathustra.sdk.competitions.drafts import Draft
-from zarathustra.sdk.predictions.entries import Template, load_template
 
 DEADLINE = 4_000_000_000
 

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryFile
+from typing import Final
 
 from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid
@@ -12,6 +13,10 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.reading import describe_content as describe_content  # noqa: PLC0414
 from zarathustra.files.reading import read_file as read_file  # noqa: PLC0414
 from zarathustra.system.atomic_files import SHARED, Content, create_file, replace_file
+
+# A host's secret files are beside the project's folder, with these suffixes after its name.
+TEST_SET: Final = ".test-set.safetensors"
+LEADERBOARD_LABELS: Final = ".leaderboard-labels.safetensors"
 
 WriteFile = Callable[[str | Content], None]
 

@@ -10,6 +10,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import CPU, EXACT
+from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.named_file import find_named_cid
@@ -59,6 +60,11 @@ class Measure:
     test_rows: int | None = None
     is_plain_gain: bool = False  # every improvement counts, without a margin for luck
     is_predictions: bool = False  # entries are files of predictions, and the training rows have dummy targets
+
+    @property
+    def entry(self) -> EntryTraits:
+        """The words and features of the project's kind of entry."""
+        return PREDICTIONS if self.is_predictions else MODEL
 
     @property
     def unit_power(self) -> int:

@@ -8,6 +8,7 @@ from typing import Final
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
+from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
@@ -20,7 +21,6 @@ from zarathustra.starter_kit.free_entry import (
     FREE_STEPS,
 )
 from zarathustra.starter_kit.install_source import build_requirement, find_install_source
-from zarathustra.starter_kit.predictions import PREDICTIONS
 from zarathustra.starter_kit.pretrained_training import Guide
 from zarathustra.starter_kit.prize import ANY_GAIN, OWN_ENTRY, Prize
 from zarathustra.starter_kit.scripts import MODEL, SCRIPT
@@ -384,7 +384,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         counting=_describe_counting(brief),
         folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
         project_id=brief.project_id,
-        model=PREDICTIONS if brief.predictions else MODEL,
+        model=PREDICTIONS.file if brief.predictions else MODEL,
         bond=brief.bond,
         deadline=_write_deadline(brief),
         claim_period=f"within {format_duration(periods.claim_time)} of {start}" if periods else f"soon after {start}",

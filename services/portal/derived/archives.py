@@ -16,7 +16,7 @@ from zarathustra.formats.archives import list_archive, read_member
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.preprocessing import PredictionFiles
 from zarathustra.formats.preprocessing.attachments import SAMPLE_SUBMISSION
-from zarathustra.starter_kit.predictions import describe_columns
+from zarathustra.kinds.predictions.description import describe_columns
 
 MAX_LISTED: Final = 50  # files
 MAX_TABLES: Final = 6

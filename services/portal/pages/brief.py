@@ -21,7 +21,7 @@ from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Periods
 from zarathustra.core.types import ProjectId
-from zarathustra.starter_kit import predictions
+from zarathustra.kinds.predictions import description as predictions
 from zarathustra.starter_kit.brief import Brief, write_brief
 from zarathustra.starter_kit.pretrained_training import find_guide
 

@@ -16,7 +16,7 @@ from services.portal.projection.reads.story import explain_submission
 from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.starter_kit.predictions import PROMISE
+from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.starter_kit.prize import OWN_ENTRY
 
 HERE: Final = Path(__file__).parent

@@ -29,7 +29,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.events import ProjectCreated
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import ProjectId
-from zarathustra.starter_kit.predictions import LOOKS_SHUFFLED
+from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 
 LOCAL_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?")  # a development network's gateways have no TLS
 ORIGIN: Final = re.compile(r"https?://[A-Za-z0-9.:\[\]-]+")  # a ";" would start another directive of the policy

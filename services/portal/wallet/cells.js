@@ -1,5 +1,5 @@
 // Parses numbers and classes in table cells, as zarathustra/datasets/tables/cells.py and
-// zarathustra/sdk/predictions/classes.py do. Units and times of day are left to the command line.
+// zarathustra/kinds/predictions/classes.py do. Units and times of day are left to the command line.
 import { cleanText, foldCase, indexUnique, quote, TRY_COMMAND_LINE } from "./texts.js";
 
 const MISSING = new Set([

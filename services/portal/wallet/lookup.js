@@ -1,4 +1,4 @@
-// Turns predictions into a model that looks up each row's number, with the bytes of zarathustra/sdk/predictions/lookup.py.
+// Turns predictions into a model that looks up each row's number, with the bytes of zarathustra/kinds/predictions/lookup.py.
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 
 const MIN_PROBABILITY = 1e-15;

@@ -1,4 +1,4 @@
-// Reads a CSV file of predictions as zarathustra/sdk/predictions/entries.py does, with the same errors. This runs in the
+// Reads a CSV file of predictions as zarathustra/kinds/predictions/entries.py does, with the same errors. This runs in the
 // browser because a server that saw the predictions could enter a copy. tests/conformance/services/portal/
 // test_browser_entries.py compares the two readers. A `template` is an EntryTemplate (services/portal/entry_template.py).
 import { couldBeClass, matchClasses, parseNumbers, requirePlain } from "./cells.js";

@@ -19,6 +19,7 @@ from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, Tabular, list_targets
 from zarathustra.kinds.loading import load_table_and_split_keys
+from zarathustra.kinds.predictions.competition import build_prediction_parts
 from zarathustra.kinds.sentences.recognition import warn_about_unused_text
 from zarathustra.kinds.text.competition import build_text_parts
 from zarathustra.sdk.competitions.baseline import train_baseline, validate_own_model
@@ -32,7 +33,6 @@ from zarathustra.sdk.competitions.hidden_rows import (
     encode_rows,
 )
 from zarathustra.sdk.competitions.layout import lay_out_within_limits
-from zarathustra.sdk.competitions.prediction_files import build_prediction_parts
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import require_empty

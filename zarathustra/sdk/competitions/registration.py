@@ -15,6 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
@@ -36,7 +37,6 @@ from zarathustra.sdk.projects.upload_service import require_operator_uploads, va
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
-from zarathustra.starter_kit.predictions import LOOKS_SHUFFLED
 from zarathustra.store.unixfs import compute_cid
 
 TRUST_WARNING: Final = (

@@ -10,7 +10,15 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import read_data_set, read_file, read_parameters, read_text, write_file
+from zarathustra.files.user_files import (
+    LEADERBOARD_LABELS,
+    TEST_SET,
+    read_data_set,
+    read_file,
+    read_parameters,
+    read_text,
+    write_file,
+)
 from zarathustra.files.weights import fit_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
@@ -32,9 +40,7 @@ BASE: Final = "base.safetensors"  # only if the architecture has a frozen base m
 METADATA: Final = "metadata.json"
 PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
 TOKENIZER: Final = "tokenizer.json"  # only for sentences: a copy of the one in the preprocessing file
-TEST_SET: Final = ".test-set.safetensors"  # appended to the folder's name
 LEADERBOARD: Final = "leaderboard.safetensors"  # only if there is a public leaderboard: the inputs of its rows
-LEADERBOARD_LABELS: Final = ".leaderboard-labels.safetensors"  # appended to the folder's name
 INITIAL: Final = "initial.safetensors"  # in the owner's folder: the baseline
 CHAMPION: Final = "champion.safetensors"  # in a pulled folder: the model to beat
 TERMS: Final = "terms.toml"

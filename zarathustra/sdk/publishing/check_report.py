@@ -14,6 +14,7 @@ from zarathustra.formats.measures import ONE, Ceilings, Measure
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.versions import EVALUATOR_3, find_level
+from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.sdk.competitions.margins import describe_entry_rules
 from zarathustra.sdk.evaluation.memorization import Recall
 from zarathustra.sdk.evaluation.power_analysis import Advice
@@ -29,7 +30,6 @@ from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, build_prize, comp
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding
-from zarathustra.starter_kit.predictions import PROMISE
 
 AMOUNTS: Final = ("pool", "budget", "guaranteed", "bond", "fee")
 # The baseline's loss on the test set may differ from the estimate by this factor before it counts as another model.

@@ -94,7 +94,7 @@ async def _convert(
 async def _convert_predictions(
     reader: Reader, artefacts: Artefacts, architecture: OpenArchitecture, setup: PredictionFiles, table: Any
 ) -> bytes:
-    from zarathustra.sdk.predictions.entries import convert_predictions, load_template  # pyarrow is slow to import
+    from zarathustra.kinds.predictions.entries import convert_predictions, load_template  # pyarrow is slow to import
 
     sample = await reader.artefacts.fetch(Cid(setup.sample), max_bytes=MAX_PARAMETERS_BYTES)
     metric = artefacts.spec.evaluator.goals[0].definition

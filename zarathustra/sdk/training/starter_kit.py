@@ -26,6 +26,7 @@ from zarathustra.formats.open_architecture import is_open_architecture, parse_op
 from zarathustra.formats.preprocessing import find_attachments, find_prediction_files
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
+from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_files
@@ -48,7 +49,6 @@ from zarathustra.starter_kit.brief import (
     write_competition_invitation,
     write_invitation,
 )
-from zarathustra.starter_kit.predictions import DATA_FOLDER, describe_folder
 from zarathustra.starter_kit.pretrained_training import find_guide
 from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
 from zarathustra.starter_kit.training import write_training

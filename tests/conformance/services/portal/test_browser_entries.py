@@ -23,8 +23,8 @@ from tests.kit.portal.packages import find_package
 from tests.kit.prediction_files import build, get_template, make_solution
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
+from zarathustra.kinds.predictions.entries import Template, convert_predictions
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
-from zarathustra.sdk.predictions.entries import Template, convert_predictions
 from zarathustra.signing.account_secret import derive_salt, format_secret
 from zarathustra.signing.join_codes import JoinCode
 from zarathustra.signing.keys import EcdsaSecretKey

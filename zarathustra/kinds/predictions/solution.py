@@ -16,7 +16,7 @@ from zarathustra.datasets.sources import load_cells
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
 from zarathustra.formats.preprocessing import Array, Columns, is_present
-from zarathustra.sdk.predictions.ids import IdIndex, read_ids, read_texts
+from zarathustra.kinds.predictions.ids import IdIndex, read_ids, read_texts
 
 USAGE: Final = "usage"  # the column's name on Kaggle
 PRIVATE, PUBLIC, IGNORED = USAGES = ("private", "public", "ignored")

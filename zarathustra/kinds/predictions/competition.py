@@ -40,22 +40,22 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.scoring.holdout import OUT_OF_RANGE
-from zarathustra.sdk.predictions.board_split import split_solution, warn_about_shared_groups
-from zarathustra.sdk.predictions.data_folder import list_data_files, pack_data_files
-from zarathustra.sdk.predictions.entries import Template, read_predictions, write_sample
-from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, parse_column, sort_ids
-from zarathustra.sdk.predictions.leaks import find_leaks
-from zarathustra.sdk.predictions.lookup import (
+from zarathustra.kinds.predictions.board_split import split_solution, warn_about_shared_groups
+from zarathustra.kinds.predictions.data_folder import list_data_files, pack_data_files
+from zarathustra.kinds.predictions.description import PROMISE, Form, describe_columns
+from zarathustra.kinds.predictions.entries import Template, read_predictions, write_sample
+from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, sort_ids
+from zarathustra.kinds.predictions.leaks import find_leaks
+from zarathustra.kinds.predictions.lookup import (
     MAX_ROWS,
     compute_outputs,
     describe_architecture,
     encode_lookup,
 )
-from zarathustra.sdk.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
-from zarathustra.sdk.predictions.solution import PUBLIC, Solution, read_solution
-from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
-from zarathustra.starter_kit.predictions import PROMISE, Form, describe_columns
+from zarathustra.kinds.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
+from zarathustra.kinds.predictions.solution import PUBLIC, Solution, read_solution
+from zarathustra.kinds.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
+from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.store.unixfs import compute_cid
 

@@ -13,9 +13,9 @@ from zarathustra.datasets.features import Rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, sample_row_mask
 from zarathustra.formats.preprocessing import Array, is_present
-from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, parse_column, read_texts, sort_ids
-from zarathustra.sdk.predictions.public_tables import PublicTestTable, iter_tables, list_id_columns
-from zarathustra.sdk.predictions.solution import Solution
+from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, read_texts, sort_ids
+from zarathustra.kinds.predictions.public_tables import PublicTestTable, iter_tables, list_id_columns
+from zarathustra.kinds.predictions.solution import Solution
 
 MAX_JOINED_COLUMNS: Final = 16
 MIN_ROWS: Final = 50

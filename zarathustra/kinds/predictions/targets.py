@@ -11,11 +11,11 @@ from zarathustra.datasets.categories import list_categories
 from zarathustra.datasets.tables.table import RawTable, refuse
 from zarathustra.formats.metrics import MEAN_ACCURACY, Metric, get_metric
 from zarathustra.formats.preprocessing import Array, PredictionFiles, Target, is_present, match_categories
-from zarathustra.sdk.predictions.classes import match_classes, parse_value
-from zarathustra.sdk.predictions.ids import parse_column
-from zarathustra.sdk.predictions.lookup import MAX_CLASSES
-from zarathustra.sdk.predictions.solution import Solution
-from zarathustra.starter_kit.predictions import OTHER_CLASS
+from zarathustra.kinds.predictions.classes import match_classes, parse_value
+from zarathustra.kinds.predictions.description import OTHER_CLASS
+from zarathustra.kinds.predictions.ids import parse_column
+from zarathustra.kinds.predictions.lookup import MAX_CLASSES
+from zarathustra.kinds.predictions.solution import Solution
 
 ONE_HOT_TARGET: Final = "class"
 # What scikit-learn computes for tags under these names. Its macro F1 is the mean of each tag's binary F1.

@@ -8,9 +8,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.class_folders import iter_files
 from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import LEADERBOARD_LABELS, TEST_SET
 from zarathustra.formats.archives import MAX_MEMBERS, MAX_UNPACKED_BYTES, build_archive, is_safe_path
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
-from zarathustra.sdk.projects.folder import LEADERBOARD_LABELS, TEST_SET
 
 MAX_ARCHIVE_BYTES: Final = STANDARD_MODEL_BYTES
 TOO_LARGE: Final = "host the large files yourself, and name each with --link URL SHA256"

@@ -13,10 +13,10 @@ from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import RawTable, refuse
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, is_present
-from zarathustra.sdk.predictions.ids import mark_first_matches, parse_column
-from zarathustra.sdk.predictions.leaks import explain_by_group
-from zarathustra.sdk.predictions.public_tables import PublicTestTable
-from zarathustra.sdk.predictions.solution import PRIVATE, PUBLIC, Solution
+from zarathustra.kinds.predictions.ids import mark_first_matches, parse_column
+from zarathustra.kinds.predictions.leaks import explain_by_group
+from zarathustra.kinds.predictions.public_tables import PublicTestTable
+from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, Solution
 
 MIN_EXPLAINED: Final = 0.01  # of the hidden labels' variance, by groups that the leaderboard has too
 PERIODS: Final = 50  # into which a column of dates is cut, besides its days

@@ -11,7 +11,7 @@ from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.ops.operations import MAX_EMBEDDINGS
 from zarathustra.formats.preprocessing import Array, PredictionFiles
-from zarathustra.starter_kit.predictions import Form, choose_form
+from zarathustra.kinds.predictions.description import Form, choose_form
 from zarathustra.starter_kit.table import INPUT
 
 OUTPUT: Final = "y"

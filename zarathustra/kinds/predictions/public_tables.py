@@ -13,8 +13,8 @@ from zarathustra.datasets.containers import TABLE_ENDINGS
 from zarathustra.datasets.features import Rows
 from zarathustra.datasets.sources import load_cells
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, fold_name, sample_row_mask
-from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, read_texts
-from zarathustra.sdk.predictions.solution import Solution
+from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, read_texts
+from zarathustra.kinds.predictions.solution import Solution
 
 TABLES: Final = TABLE_ENDINGS | {".txt", ".npz", ".zip"}
 MAX_TABLES: Final = 100  # the largest ones; a folder may hold a small table for each row

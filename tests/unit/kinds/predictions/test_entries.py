@@ -8,7 +8,7 @@ import pytest
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import PredictionFiles, Target
-from zarathustra.sdk.predictions.entries import Template, read_predictions
+from zarathustra.kinds.predictions.entries import Template, read_predictions
 
 
 def read(tmp_path, content, metric="log-loss", classes=("0", "1"), ids=("100000", "007", "Ab")):

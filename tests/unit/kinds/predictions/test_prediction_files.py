@@ -17,14 +17,14 @@ from zarathustra.files.arrays import decode_arrays
 from zarathustra.formats.archives import list_archive
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.preprocessing import DataLink, find_prediction_files
-from zarathustra.sdk.competitions import prediction_files
+from zarathustra.kinds.predictions import competition as prediction_files
+from zarathustra.kinds.predictions.data_folder import list_data_files
+from zarathustra.kinds.predictions.description import PROMISE
+from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.sdk.competitions.creation import init_competition
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.inference.loading import load_predictor
-from zarathustra.sdk.predictions.data_folder import list_data_files
-from zarathustra.sdk.predictions.entries import convert_predictions
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.starter_kit.predictions import PROMISE
 
 ROWS = 800
 RANDOM = np.random.default_rng(1)

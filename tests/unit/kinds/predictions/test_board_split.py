@@ -7,8 +7,8 @@ from safetensors.numpy import load
 
 from tests.kit.prediction_files import build, get_template, write_data
 from zarathustra.core.errors import Invalid
+from zarathustra.kinds.predictions import competition as prediction_files
 from zarathustra.relaying.public_split import load_public_split
-from zarathustra.sdk.competitions import prediction_files
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 
 RANDOM = np.random.default_rng(0)

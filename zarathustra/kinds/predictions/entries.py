@@ -21,10 +21,10 @@ from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_colu
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles
-from zarathustra.sdk.predictions.classes import could_be_class, match_classes
-from zarathustra.sdk.predictions.ids import IdIndex, has_columns, read_ids, read_texts, require_distinct
-from zarathustra.sdk.predictions.lookup import encode_lookup
-from zarathustra.starter_kit.predictions import Form, choose_form, describe_columns, list_classes, list_columns
+from zarathustra.kinds.predictions.classes import could_be_class, match_classes
+from zarathustra.kinds.predictions.description import Form, choose_form, describe_columns, list_classes, list_columns
+from zarathustra.kinds.predictions.ids import IdIndex, has_columns, read_ids, read_texts, require_distinct
+from zarathustra.kinds.predictions.lookup import encode_lookup
 
 ROUNDING: Final = 0.0051  # of a probability with two decimals
 OVERSHOOT: Final = 1e-3  # by which floating-point errors can put a probability outside 0 to 1

@@ -1,0 +1,44 @@
+"""The differences between models and files of predictions that hosts and entrants see.
+
+A file of predictions is stored and scored as a model, a lookup table, but no message or page says so. A text says
+"entry" where it can, and otherwise takes its words from `Measure.entry` or the portal's `Project.entry`.
+"""
+
+from dataclasses import dataclass
+from typing import Final
+
+
+@dataclass(frozen=True, kw_only=True)
+class EntryTraits:
+    """The words for one kind of entry, and the features that apply to it."""
+
+    noun: str  # as in "your model"; it also names the kind's template in the portal
+    unit: str  # as in "3 registered models"
+    action: str  # the button that enters a competition
+    file: str  # in example commands
+    extra: str  # of the package that an entrant installs
+    licensed: str  # the part of the winner's work that the project's licence covers
+    is_runnable: bool  # on other rows, so it has a training score, a size and a cost, and can be exported
+    owes_code: bool  # whether the winner is asked to deliver its code
+
+
+MODEL: Final = EntryTraits(  # with a fixed or an open architecture
+    noun="model",
+    unit="model",
+    action="Register a model",
+    file="model.safetensors",
+    extra="train",
+    licensed="model",
+    is_runnable=True,
+    owes_code=False,
+)
+PREDICTIONS: Final = EntryTraits(
+    noun="predictions",
+    unit="file",
+    action="Submit predictions",
+    file="predictions.csv",
+    extra="",
+    licensed="code",
+    is_runnable=False,
+    owes_code=True,
+)

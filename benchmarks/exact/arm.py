@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from zarathustra.scoring.legacy_exact.digest import DIGESTS
+from zarathustra.legacy.exact_engine.digest import DIGESTS
 
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / ".cache/arm"
@@ -22,7 +22,7 @@ LIBRARIES = SYSTEM / "aarch64-conda-linux-gnu/sysroot"
 COMMAND = (str(EMULATOR), "-L", str(LIBRARIES), str(PYTHON))
 PROGRAM = """
 import json, platform
-from zarathustra.scoring.legacy_exact.digest import compute_digests
+from zarathustra.legacy.exact_engine.digest import compute_digests
 print(json.dumps([platform.machine(), compute_digests()]))
 """
 

@@ -18,7 +18,7 @@ from itertools import chain
 
 from benchmarks.exact.cases import digest_outputs
 from benchmarks.exact.networks import Family, build_network
-from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.legacy.exact_engine.graph import Graph
 
 NETWORKS = 10_000
 PART = 500  # networks per process

@@ -18,7 +18,7 @@ from zarathustra.exact.grids import Namespace
 from zarathustra.formats.architecture import EXACT, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors
-from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.legacy.exact_engine.graph import Graph
 
 Values = NDArray[np.float64]
 

@@ -94,7 +94,7 @@ def prepare_exact(architecture: Architecture, tensors: Tensors, inputs: Inputs) 
 def prepare_torch(architecture: Architecture, tensors: Tensors, inputs: Inputs) -> Act:
     import torch
 
-    from zarathustra.scoring.legacy_torch.engine import configure_torch
+    from zarathustra.legacy.torch_engine.engine import configure_torch
     from zarathustra.scoring.model import build_with
 
     configure_torch()

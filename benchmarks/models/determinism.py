@@ -28,7 +28,7 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.formats.architecture import BATCH_ELEMENTS, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.parameters import Tensors, parse_parameters
-from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.worker_environment import PINS
 
 ROUNDS = 16
@@ -117,8 +117,8 @@ def score_models(threads: int, batch: int) -> Measurement:
     """Score every model, and record which hostile ones the engine's stability check rejects."""
     import torch
 
-    from zarathustra.scoring.legacy_torch.engine import configure_torch
-    from zarathustra.scoring.legacy_torch.rounds import score_model
+    from zarathustra.legacy.torch_engine.engine import configure_torch
+    from zarathustra.legacy.torch_engine.rounds import score_model
 
     configure_torch()
     torch.set_num_threads(threads)
@@ -139,7 +139,7 @@ def score_models(threads: int, batch: int) -> Measurement:
 
 def score_official(model: Architecture, evaluation: Evaluator, tensors: Tensors, batch: int) -> float:
     """Return a model's mean score in millionths, without the stability check."""
-    from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
+    from zarathustra.legacy.torch_engine.rounds import build_official, run_module
     from zarathustra.scoring.metrics import score_rounds
 
     if batch:

@@ -8,22 +8,22 @@ from typing import Final
 from aiohttp import web
 
 from services.gateway.competitions import Competitions
-from services.gateway.files.events import EventCursor
 from services.gateway.files.private import OwnFiles
 from services.gateway.files.public import PublicFiles
 from services.gateway.files.uploads import FileUploads
 from services.gateway.files.wiring import open_replicator
 from services.gateway.handlers import OwnStore, Quotas, UploadService, build_middleware
-from services.gateway.pinning import NoSource, Pinner
 from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
 from services.gateway.waking import build_waking_middleware
 from zarathustra.chain.deployments.deployment import load_record
+from zarathustra.chain.events.file_events import EventCursor
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.reasons import Reason
+from zarathustra.legacy.upload_service.pinning import NoSource, Pinner
 from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop

@@ -3,7 +3,6 @@
 from collections.abc import Collection
 from contextlib import suppress
 
-from services.performer.first_release import needs_second_release
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -12,6 +11,7 @@ from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.legacy.first_release import needs_second_release
 from zarathustra.operator.assessment import Assess, Assessment
 from zarathustra.store.port import ArtefactReader
 

@@ -34,9 +34,9 @@ from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.types import Micro, Ppm, TaskId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.report import conclude
+from zarathustra.legacy.torch_engine.engine import configure_torch
+from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy_torch.engine import configure_torch
-from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.wire.evaluator import EvaluateResult
 
 GOLDEN_FILE = Path(__file__).parent / "evaluation.json"

@@ -112,7 +112,7 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.formats.evaluators.augmentation.parse_augmentations"
     ),
     "zarathustra.formats.evaluators.data_set.deal_rows": "zarathustra.formats.evaluators.data_set.sample_row_indices",
-    "zarathustra.formats.legacy.refuse_leak": "zarathustra.formats.legacy.validate_no_leak",
+    "zarathustra.legacy.exact_engine.rounding.refuse_leak": "zarathustra.legacy.exact_engine.rounding.validate_no_leak",
     "zarathustra.formats.ops.functions.measure_rectifier": "zarathustra.formats.ops.functions.measure_relu",
     "zarathustra.formats.ops.layers.measure_root_norm": "zarathustra.formats.ops.layers.measure_rms_norm",
     "zarathustra.formats.report.name_bound": "zarathustra.formats.report.get_bound_label",
@@ -171,13 +171,13 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.scoring.jobs.parse_engine_answer": "zarathustra.scoring.jobs.parse_engine_response",
     "zarathustra.scoring.jobs.raise_refusal": "zarathustra.scoring.jobs.raise_if_error_response",
     "zarathustra.scoring.jobs.read_question": "zarathustra.scoring.jobs.read_request",
-    "zarathustra.scoring.legacy_exact.ops.build_root_norm": "zarathustra.scoring.legacy_exact.ops.build_rms_norm",
-    "zarathustra.scoring.legacy_exact.ops.compute_turns": "zarathustra.scoring.legacy_exact.ops.compute_rotary_tables",
-    "zarathustra.scoring.legacy_torch.engine.find_loose_libraries": (
-        "zarathustra.scoring.legacy_torch.engine.find_unpinned_libraries"
+    "zarathustra.legacy.exact_engine.ops.build_root_norm": "zarathustra.legacy.exact_engine.ops.build_rms_norm",
+    "zarathustra.legacy.exact_engine.ops.compute_turns": "zarathustra.legacy.exact_engine.ops.compute_rotary_tables",
+    "zarathustra.legacy.torch_engine.engine.find_loose_libraries": (
+        "zarathustra.legacy.torch_engine.engine.find_unpinned_libraries"
     ),
-    "zarathustra.scoring.legacy_torch.engine.judge_libraries": (
-        "zarathustra.scoring.legacy_torch.engine.list_cpu_specific_libraries"
+    "zarathustra.legacy.torch_engine.engine.judge_libraries": (
+        "zarathustra.legacy.torch_engine.engine.list_cpu_specific_libraries"
     ),
     "zarathustra.scoring.metrics.compute_lost": "zarathustra.scoring.metrics.compute_sample_losses",
     "zarathustra.scoring.metrics.score_lost": "zarathustra.scoring.metrics.score_sample_losses",
@@ -280,18 +280,16 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.sdk.projects.preprocessing.copy_preprocessing_link"
     ),
     "zarathustra.sdk.projects.significance.add_level": "zarathustra.sdk.projects.significance.add_significance_level",
-    "zarathustra.sdk.projects.upload_service.ANSWER_SECONDS": "zarathustra.gateways.upload_service.ANSWER_SECONDS",
-    "zarathustra.sdk.projects.upload_service.CONTENT_TOO_LARGE": "zarathustra.runtime.uploads.sender.CONTENT_TOO_LARGE",
-    "zarathustra.sdk.projects.upload_service.FREE_BYTES": "zarathustra.gateways.upload_service.FREE_BYTES",
-    "zarathustra.sdk.projects.upload_service.KNOCK_SECONDS": "zarathustra.runtime.uploads.sender.KNOCK_SECONDS",
-    "zarathustra.sdk.projects.upload_service.LAG_ATTEMPTS": "zarathustra.gateways.upload_service.LAG_ATTEMPTS",
-    "zarathustra.sdk.projects.upload_service.LAG_SECONDS": "zarathustra.gateways.upload_service.LAG_SECONDS",
-    "zarathustra.sdk.projects.upload_service.MAX_ANSWER_BYTES": "zarathustra.runtime.uploads.sender.MAX_RESPONSE_BYTES",
-    "zarathustra.sdk.projects.upload_service.MAX_CAUSE": "zarathustra.system.http_client.MAX_CAUSE",
-    "zarathustra.sdk.projects.upload_service.DropBox": "zarathustra.sdk.projects.upload_service.UploadService",
-    "zarathustra.sdk.projects.upload_service.find_drop_box": (
-        "zarathustra.sdk.projects.upload_service.find_project_upload_service"
-    ),
+    "zarathustra.sdk.projects.uploads.ANSWER_SECONDS": "zarathustra.legacy.upload_service.client.ANSWER_SECONDS",
+    "zarathustra.sdk.projects.uploads.CONTENT_TOO_LARGE": "zarathustra.runtime.uploads.sender.CONTENT_TOO_LARGE",
+    "zarathustra.sdk.projects.uploads.FREE_BYTES": "zarathustra.legacy.upload_service.client.FREE_BYTES",
+    "zarathustra.sdk.projects.uploads.KNOCK_SECONDS": "zarathustra.runtime.uploads.sender.KNOCK_SECONDS",
+    "zarathustra.sdk.projects.uploads.LAG_ATTEMPTS": "zarathustra.legacy.upload_service.client.LAG_ATTEMPTS",
+    "zarathustra.sdk.projects.uploads.LAG_SECONDS": "zarathustra.legacy.upload_service.client.LAG_SECONDS",
+    "zarathustra.sdk.projects.uploads.MAX_ANSWER_BYTES": "zarathustra.runtime.uploads.sender.MAX_RESPONSE_BYTES",
+    "zarathustra.sdk.projects.uploads.MAX_CAUSE": "zarathustra.system.http_client.MAX_CAUSE",
+    "zarathustra.sdk.projects.uploads.DropBox": "zarathustra.sdk.projects.uploads.UploadService",
+    "zarathustra.sdk.projects.uploads.find_drop_box": "zarathustra.sdk.projects.uploads.find_project_upload_service",
     "zarathustra.sdk.publishing.owner.warn_of_engine": "zarathustra.sdk.publishing.owner.check_engine_rounding",
     "zarathustra.sdk.submissions.contributor.draw_ticket": "zarathustra.sdk.submissions.contributor.create_ticket",
     "zarathustra.sdk.submissions.contributor.hand_in": "zarathustra.sdk.submissions.contributor.upload_model",
@@ -377,8 +375,8 @@ RENAMED_METHODS: Final[dict[str, str]] = {
     "zarathustra.runtime.health.Health.get_waiting": "get_unmet_conditions",
     "zarathustra.runtime.rate_limits.per_block.PerBlockLimiter.has_place": "has_capacity",
     "zarathustra.runtime.watchdog.Watchdog.keep_feeding": "run_reset_loop",
-    "zarathustra.scoring.legacy_exact.graph.Graph.iter_late": "iter_deferred_outputs",
     "zarathustra.converters.graph.precision.Evidence.choose_reading": "infer_precision",
+    "zarathustra.legacy.exact_engine.graph.Graph.iter_late": "iter_deferred_outputs",
     "zarathustra.signing.signer.LocalSigner.learn_votes": "import_signed_votes",
     "zarathustra.store.blocks.DirectoryBlocks.get_again": "get_and_touch",
     "zarathustra.store.blocks.DirectoryBlocks.give_again": "touch_block",

@@ -11,8 +11,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas
-from zarathustra.gateways.upload_service import UploadService
 from zarathustra.gateways.uploads import GatewayUploader, Upload
+from zarathustra.legacy.upload_service.client import UploadService
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 
 SLOWEST_BYTES_PER_SECOND: Final = 4_096  # if this is fast enough, the link is not measured

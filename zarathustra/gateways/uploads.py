@@ -21,7 +21,7 @@ from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import Peer
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas, Send, replicate
-from zarathustra.gateways.upload_service import (
+from zarathustra.legacy.upload_service.client import (
     ANSWER_SECONDS,
     BYTES_PER_SECOND,
     FREE_BYTES,

@@ -10,9 +10,9 @@ import numpy as np
 from zarathustra.formats.architecture import FLOAT32_ENGINES, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
+from zarathustra.legacy.exact_engine.graph import Graph as ExactGraph
 from zarathustra.scoring.float32.graph import Graph as Float32Graph
 from zarathustra.scoring.float32.reference import Array
-from zarathustra.scoring.legacy_exact.graph import Graph as ExactGraph
 from zarathustra.scoring.next_token import (
     Columns,
     average_losses,

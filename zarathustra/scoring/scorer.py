@@ -43,8 +43,8 @@ T = TypeVar("T")
 
 Program = tuple[str, Mapping[str, str]]  # the worker's module, and its environment
 WORKER: Program = ("zarathustra.scoring.worker", PLAIN)
-PINNED_WORKER: Program = ("zarathustra.scoring.legacy_torch.worker", PINS)  # for projects whose engine is not exact
-CUDA_WORKER: Program = ("zarathustra.scoring.legacy_torch.cuda_worker", CUDA_PINS)  # the same, on a GPU too
+PINNED_WORKER: Program = ("zarathustra.legacy.torch_engine.worker", PINS)  # for projects whose engine is not exact
+CUDA_WORKER: Program = ("zarathustra.legacy.torch_engine.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
 LARGE_TIMES = 4  # ratio of the work budgets of `exact-large` and `exact`
 MAX_KNOWN_ARCHITECTURES = 64  # size of the cache that maps architectures to engines

@@ -14,12 +14,12 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import Architecture
+from zarathustra.legacy.exact_engine.digest import name_engine
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.scoring.rounds import load_model, score_model
 
 # Warm-up job, scored before entering the sandbox, where lazy imports would fail.

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from services.gateway.files.checkpoint import Checkpoint, Checkpoints
-from services.gateway.files.events import EventCursor
 from services.gateway.files.first_scan import FirstScan
 from services.gateway.files.names import NameFinder
 from services.gateway.files.sources import PeerList
 from zarathustra.chain.calls import fetch_head, fetch_header
+from zarathustra.chain.events.file_events import EventCursor
 from zarathustra.chain.events.window import OVERLAP_BLOCKS
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc

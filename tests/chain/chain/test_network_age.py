@@ -11,8 +11,6 @@ from click.testing import CliRunner, Result
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID, Anvil
 from services.gateway.files.catalog import ChainCatalog
-from services.gateway.files.events import EventCursor
-from services.gateway.pinning import Pinner
 from services.performer.competitions import CompetitionWatcher
 from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.aged_node import AgedRpc
@@ -43,12 +41,14 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.deposits import fetch_market_tokens, has_deposit_limits
+from zarathustra.chain.events.file_events import EventCursor
 from zarathustra.chain.governing.administration import admit
 from zarathustra.chain.governing.timelock import Operation, TimelockContract
 from zarathustra.chain.nodes.answers import Call
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.main import cli
 from zarathustra.core.types import Address, BlockNumber, ProjectId, SubmissionIndex
+from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.sdk.administration.calls import (
     Administrator,

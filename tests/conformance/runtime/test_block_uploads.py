@@ -15,7 +15,7 @@ from tests.kit.nginx import serve_nginx
 from tests.kit.uploads import Uplink
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.gateways.upload_service import UploadService
+from zarathustra.legacy.upload_service.client import UploadService
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.rate_limits.per_client import RateLimiter

@@ -8,8 +8,8 @@ import numpy as np
 from tests.kit.paths import ROOT
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
-from zarathustra.scoring.legacy_exact.digest import DIGESTS, ENGINE, compute_digests, name_engine
-from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.legacy.exact_engine.digest import DIGESTS, ENGINE, compute_digests, name_engine
+from zarathustra.legacy.exact_engine.graph import Graph
 from zarathustra.scoring.metrics import Round
 from zarathustra.scoring.owner_code.messages import Deal, RoundJob
 from zarathustra.scoring.owner_code.program import round_values, run

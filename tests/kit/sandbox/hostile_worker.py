@@ -4,11 +4,11 @@ import json
 import sys
 
 from tests.kit.sandbox.attacker import QUESTION_HEADER, attack
+from zarathustra.legacy.torch_engine import warmup
+from zarathustra.legacy.torch_engine.engine import configure_torch, name_engine
+from zarathustra.legacy.torch_engine.worker import LIMITS
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import Read, serve_sandboxed
-from zarathustra.scoring.legacy_torch import warmup
-from zarathustra.scoring.legacy_torch.engine import configure_torch, name_engine
-from zarathustra.scoring.legacy_torch.worker import LIMITS
 
 
 def answer(read: Read) -> bytes:

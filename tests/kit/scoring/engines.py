@@ -2,10 +2,10 @@
 
 from zarathustra.core.promotion import ModelRun
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.legacy.torch_engine import worker as pinned_worker
 from zarathustra.scoring import worker
 from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy_torch import worker as pinned_worker
 
 PINNED_DESK, EXACT_DESK = Dispatcher(pinned_worker.ENGINE), Dispatcher(worker.ENGINE)
 

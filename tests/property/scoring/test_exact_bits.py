@@ -10,7 +10,7 @@ import pytest
 from benchmarks.exact.cases import SAMPLES, digest_cases, digest_outputs
 from benchmarks.exact.networks import Family, build_network
 from tests.kit.paths import ROOT
-from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.legacy.exact_engine.graph import Graph
 
 OLD_PROCESSOR = {"OPENBLAS_CORETYPE": "Prescott", "NPY_DISABLE_CPU_FEATURES": "X86_V3,X86_V4,AVX512_ICL,AVX512_SPR"}
 NETWORKS = 40

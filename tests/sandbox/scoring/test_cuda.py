@@ -10,8 +10,8 @@ from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import SEED
 from zarathustra.formats.architecture import CPU, CUDA, ENGINES, parse_architecture
+from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.scorer import CUDA_WORKER, Scorer
 from zarathustra.sdk.publishing.owner import CUDA_TOLERANCE
 

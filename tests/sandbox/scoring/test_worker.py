@@ -40,9 +40,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Ppm, TaskId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.report import conclude
+from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.jobs import ScoringJob, encode_run
-from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.scoring.worker_environment import LARGE_MODELS, PLAIN
 from zarathustra.wire.evaluator import EvaluateRequest

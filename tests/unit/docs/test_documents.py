@@ -28,8 +28,8 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape
 from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
 from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.legacy.torch_engine.warmup import build_every_op
 from zarathustra.runtime.settings import _PARSERS, list_variables, setting
-from zarathustra.scoring.legacy_torch.warmup import build_every_op
 
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 DOCUMENTS = [

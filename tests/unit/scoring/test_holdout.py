@@ -29,12 +29,12 @@ from zarathustra.core.types import Micro, Seed, TaskId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.report import compute_scores, conclude
+from zarathustra.legacy.exact_engine.graph import Graph
 from zarathustra.scoring import worker
 from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.jobs import ScoringJob, encode_run, parse_run
-from zarathustra.scoring.legacy_exact.graph import Graph
 from zarathustra.sdk.evaluation.dry_runs import judge
 from zarathustra.wire.evaluator import EvaluateResult, decode_result, encode_result
 

@@ -32,8 +32,8 @@ from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.parameters import parse_parameters
-from zarathustra.scoring.legacy_torch.rounds import Guard, build_official, score_model
-from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.legacy.torch_engine.rounds import Guard, build_official, score_model
+from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.model import build_module, build_with, name_tensors, save_parameters, validate_count
 
 # op, arguments, shape of each input

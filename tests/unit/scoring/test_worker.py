@@ -26,6 +26,8 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ENGINES, parse_architecture
 from zarathustra.formats.python_evaluator import PythonEvaluator
+from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.legacy.torch_engine.worker import explain
 from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.jobs import (
     Call,
@@ -36,8 +38,6 @@ from zarathustra.scoring.jobs import (
     encode_run,
     encode_worker_request,
 )
-from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
-from zarathustra.scoring.legacy_torch.worker import explain
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind
 from zarathustra.scoring.worker import ENGINE

@@ -30,13 +30,13 @@ from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
 from zarathustra.formats.evaluators.goals import Goal, Vocabulary, parse_goals
 from zarathustra.formats.evaluators.holdout import BLOCKS, PROVEN, Holdout, parse_holdout, split_blocks
-from zarathustra.formats.evaluators.legacy_arithmetic import PINNED_FUNCTIONS, open_generator
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer, parse_number, parse_positive
 from zarathustra.formats.evaluators.random_stream import Random, RandomStream
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.metrics import list_metrics
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
 from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_4, JSON_FORMATS, find_level, is_competition
+from zarathustra.legacy.torch_engine.arithmetic import PINNED_FUNCTIONS, open_generator
 
 FORMAT = EVALUATOR_1
 MIN_SAMPLES = 256  # with fewer, a round's score is mostly noise; R² of one sample is 0/0

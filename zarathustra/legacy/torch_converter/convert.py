@@ -19,8 +19,8 @@ from zarathustra.converters.torch_utils import copy_module, flatten_outputs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import EXACT, FORMAT, PRICES, Architecture, parse_architecture
-from zarathustra.formats.legacy import describe_small_columns
 from zarathustra.formats.parameters import Tensors, parse_model, parse_trained
+from zarathustra.legacy.exact_engine.rounding import describe_small_columns
 from zarathustra.legacy.torch_converter.draft import Draft
 from zarathustra.legacy.torch_converter.libraries import simplify
 from zarathustra.legacy.torch_converter.naming import choose_ids

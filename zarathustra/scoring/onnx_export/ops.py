@@ -14,7 +14,7 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.ops.windows import list_windows
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy_exact.ops import compute_rotary_tables
+from zarathustra.legacy.exact_engine.ops import compute_rotary_tables
 from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
 

@@ -21,7 +21,7 @@ from zarathustra.sdk.competitions.local_models import LocalModels
 from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.competitions.positions import Position, require_ticket
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.upload_service import find_competition_uploads
+from zarathustra.sdk.projects.uploads import find_competition_uploads
 from zarathustra.sdk.submissions.contributor import upload_model, uploading_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.retrying import Notify, build_warning

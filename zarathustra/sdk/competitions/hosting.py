@@ -23,7 +23,7 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.projects.upload_service import find_competition_uploads, require_operator_uploads
+from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:

@@ -33,7 +33,7 @@ from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
 from zarathustra.sdk.projects.scoring import fetch_measure
-from zarathustra.sdk.projects.upload_service import require_operator_uploads, validate_upload
+from zarathustra.sdk.projects.uploads import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder

@@ -2,8 +2,8 @@
 
 from functools import cache
 
+from zarathustra.legacy.exact_engine import digest as exact_digest
 from zarathustra.scoring.float32 import digest as float32_digest
-from zarathustra.scoring.legacy_exact import digest as exact_digest
 
 
 @cache

@@ -5,8 +5,8 @@ import asyncio
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.causality import describe_lookahead
-from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.legacy.exact_engine.rounding import describe_leak
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import METADATA_SECONDS
 

@@ -19,7 +19,6 @@ from zarathustra.formats.architecture import ARCHITECTURE_3, CUDA, OPEN_FORMAT, 
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
-from zarathustra.formats.legacy import describe_small_columns, validate_no_leak
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.metadata_changes import has_other_terms
 from zarathustra.formats.model_file import read_model
@@ -31,6 +30,7 @@ from zarathustra.formats.preprocessing import find_attachments
 from zarathustra.formats.python_evaluator import is_python, prepare_python
 from zarathustra.formats.versions import find_level, find_opt_in_format
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.legacy.exact_engine.rounding import describe_small_columns, validate_no_leak
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
 from zarathustra.sdk.competitions.hosting import (

@@ -45,7 +45,7 @@ from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.sdk.projects.upload_service import find_competition_uploads, find_project_uploads, validate_upload
+from zarathustra.sdk.projects.uploads import find_competition_uploads, find_project_uploads, validate_upload
 from zarathustra.sdk.submissions.converting import fetch_architecture
 from zarathustra.sdk.submissions.retrying import retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt

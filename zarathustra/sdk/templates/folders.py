@@ -16,13 +16,13 @@ from zarathustra.core.types import Micro
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.legacy import find_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import ONE, describe_evaluator
 from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.metrics import Task
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
+from zarathustra.legacy.exact_engine.rounding import find_leak
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts

@@ -18,7 +18,6 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.causality import describe_lookahead
-from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.metrics import METRICS
@@ -27,6 +26,7 @@ from zarathustra.formats.preprocessing import find_attachments, find_prediction_
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
+from zarathustra.legacy.exact_engine.rounding import describe_leak
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_files

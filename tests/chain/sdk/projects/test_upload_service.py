@@ -9,22 +9,22 @@ import pytest
 import pytest_asyncio
 
 from devnet.example import load_artefacts
-from services.gateway.files.events import EventCursor
-from services.gateway.pinning import Pinner
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
 from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.waiting import let_others_run
+from zarathustra.chain.events.file_events import EventCursor
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.drafting.baselines.networks import build_random_parameters
+from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.upload_service import find_project_upload_service
+from zarathustra.sdk.projects.uploads import find_project_upload_service
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.memory import MemoryStore

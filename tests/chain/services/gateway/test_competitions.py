@@ -11,7 +11,6 @@ import aiohttp
 import pytest
 
 from services.gateway.handlers import Quotas
-from services.gateway.pinning import KEPT_BLOCKS, NoSource
 from tests.kit.chain.holdout import GUARANTEED, BareCompetition, make_prize_params, open_competition
 from tests.kit.chain.market import SALT, TestMarket, Verdict, make_params
 from tests.kit.drop_box import FREE, serve_drop_box
@@ -19,6 +18,7 @@ from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.store.stores import serve_store
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
+from zarathustra.legacy.upload_service.pinning import KEPT_BLOCKS, NoSource
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.endpoints import rpc_endpoint

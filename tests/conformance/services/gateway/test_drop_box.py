@@ -14,7 +14,6 @@ import numpy as np
 import pytest
 
 from services.gateway.handlers import Quotas
-from services.gateway.pinning import NoSource
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.projects import OWNER, PROJECT, build_params, store_project
@@ -27,6 +26,7 @@ from tests.kit.waiting import until, within
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import compute_max_bytes
+from zarathustra.legacy.upload_service.pinning import NoSource
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.web.problems import PROBLEM_TYPE
 from zarathustra.store.blocks import DEFAULT_LIMITS

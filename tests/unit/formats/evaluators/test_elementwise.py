@@ -6,7 +6,7 @@ import pytest
 from zarathustra.exact.blocks import BLOCK
 from zarathustra.exact.elementwise import exp
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
-from zarathustra.formats.evaluators.legacy_arithmetic import PINNED_FUNCTIONS
+from zarathustra.legacy.torch_engine.arithmetic import PINNED_FUNCTIONS
 
 PAIRS = ("min", "max")
 

@@ -12,8 +12,8 @@ from tests.kit.scoring.float32 import FAMILIES
 from zarathustra.formats.architecture import CPU, FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
+from zarathustra.legacy.torch_engine.rounds import build_official, run_module
 from zarathustra.scoring.float32.graph import Graph
-from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
 
 ACTIVATIONS = ("ReLU", "LeakyReLU", "Sigmoid", "Tanh", "SiLU", "GELU", "FastGELU")
 

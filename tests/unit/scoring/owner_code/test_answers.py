@@ -5,7 +5,7 @@ import numpy as np
 from tests.kit.scoring.artefacts import SEED, SQUARE, TWO_OUTPUTS, square_parameters, two_output_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
-from zarathustra.scoring.legacy_torch.rounds import load_model as load_pinned_model
+from zarathustra.legacy.torch_engine.rounds import load_model as load_pinned_model
 from zarathustra.scoring.owner_code.answers import ModelCallHandler
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind

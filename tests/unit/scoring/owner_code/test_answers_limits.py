@@ -7,7 +7,7 @@ from tests.kit.scoring.artefacts import SEED, SQUARE, architecture, node
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.scoring.legacy_torch.warmup import build_tensors
+from zarathustra.legacy.torch_engine.warmup import build_tensors
 from zarathustra.scoring.owner_code.answers import ModelCallHandler
 from zarathustra.scoring.owner_code.arrays import encode_arrays
 from zarathustra.scoring.owner_code.messages import Kind

@@ -5,9 +5,9 @@ import pytest
 from tests.kit.scoring.open_models import open_request
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.legacy.exact_engine import digest as exact_digest
 from zarathustra.scoring.evaluation import build_jobs
 from zarathustra.scoring.float32 import digest as float32_digest
-from zarathustra.scoring.legacy_exact import digest as exact_digest
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.self_tests import run_self_tests

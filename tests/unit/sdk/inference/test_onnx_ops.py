@@ -12,7 +12,7 @@ from benchmarks.models.corners import Case
 from tests.kit.scoring.artefacts import architecture, node
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.ops.operations import OPERATIONS
-from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.legacy.exact_engine.graph import Graph
 from zarathustra.scoring.onnx_export.export import export_network
 from zarathustra.scoring.onnx_export.ops import EXPORTERS
 

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from itertools import takewhile
 from typing import Final
 
-from services.gateway.files.events import EventCursor
+from zarathustra.chain.events.file_events import EventCursor
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry

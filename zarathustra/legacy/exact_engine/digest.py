@@ -14,7 +14,7 @@ from zarathustra.exact.grids import Namespace
 from zarathustra.formats.evaluators.goals import METRIC_NAMES
 from zarathustra.formats.evaluators.random_stream import RandomStream
 from zarathustra.formats.metrics import METRICS
-from zarathustra.scoring.legacy_exact.ops import BUILDERS
+from zarathustra.legacy.exact_engine.ops import BUILDERS
 from zarathustra.scoring.metrics import EXACT_LOSSES, score_round
 from zarathustra.scoring.self_test import ALL_OPS, SCALES, digest_array, draw, iter_cases, validate_digests
 

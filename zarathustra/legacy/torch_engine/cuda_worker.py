@@ -1,6 +1,6 @@
 """Sandboxed worker for operators with a GPU. Runs `cuda` models, and runs `cpu` models the same way as `worker`.
 
-`scorer` starts it as `python -m zarathustra.scoring.legacy_torch.cuda_worker <socket fd> <parent pid>`, with
+`scorer` starts it as `python -m zarathustra.legacy.torch_engine.cuda_worker <socket fd> <parent pid>`, with
 `worker_environment.CUDA_PINS` as its entire environment. The kernels, memory and descriptors that the GPU driver needs
 are acquired before entering the sandbox. Those descriptors stay open, so the process can still control the driver.
 """
@@ -10,12 +10,12 @@ import sys
 import torch
 
 from zarathustra.formats.architecture import CUDA
+from zarathustra.legacy.torch_engine import warmup
+from zarathustra.legacy.torch_engine.engine import configure_torch, name_engine
+from zarathustra.legacy.torch_engine.worker import ENGINE, LIMITS
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import list_descriptors, serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher
-from zarathustra.scoring.legacy_torch import warmup
-from zarathustra.scoring.legacy_torch.engine import configure_torch, name_engine
-from zarathustra.scoring.legacy_torch.worker import ENGINE, LIMITS
 
 # GPU memory to reserve: the largest model and its noisy copy in float64, plus activations.
 LARGE_BLOCK_BYTES = 4 * 1024**3

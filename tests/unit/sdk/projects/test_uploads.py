@@ -12,7 +12,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.upload_service import (
+from zarathustra.sdk.projects.uploads import (
     BLOCK_SECONDS,
     BYTES_PER_SECOND,
     find_project_upload_service,

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 from safetensors.numpy import save
 
-from services.performer.first_release import needs_second_release
 from tests.kit.scoring.artefacts import PINNED_SQUARE, PYTHON_EVALUATOR, SQUARE, data_evaluator, evaluator
+from zarathustra.legacy.first_release import needs_second_release
 from zarathustra.store.memory import MemoryStore
 
 FLOATS, INTEGERS = (save({"x": np.zeros((4, 1), dtype)}) for dtype in (np.float32, np.int32))

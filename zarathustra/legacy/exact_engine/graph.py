@@ -13,7 +13,7 @@ from zarathustra.exact.grids import TINY_ANCHOR, Array, Namespace, round_to
 from zarathustra.formats.architecture import Architecture, Node, compute_last_uses
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy_exact.ops import BUILDERS, Run
+from zarathustra.legacy.exact_engine.ops import BUILDERS, Run
 
 
 @dataclass(frozen=True)

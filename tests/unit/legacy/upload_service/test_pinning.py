@@ -5,12 +5,11 @@ from typing import Any
 
 import pytest
 
-from services.gateway.files.events import EventCursor
-from services.gateway.pinning import GAP_PASSES, KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from tests.kit.chain.contract_node import build_log
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.fake import build_stored_project
 from tests.kit.chain.fake_rpc import FakeRpc
+from zarathustra.chain.events.file_events import EventCursor
 from zarathustra.chain.events.logs import PRUNED, HistoryPruned
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
@@ -18,6 +17,7 @@ from zarathustra.core.events import SubmissionRevealed
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
+from zarathustra.legacy.upload_service.pinning import GAP_PASSES, KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.pin_names import PinEnd

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from tests.kit.paths import ROOT
-from zarathustra.formats.legacy import describe_leak, describe_small_columns
+from zarathustra.legacy.exact_engine.rounding import describe_leak, describe_small_columns
 
 NEXT_TOKEN = (ROOT / "examples" / "language" / "evaluator.json").read_bytes()
 CODE = b"def evaluate(model, rng): ..."

@@ -12,8 +12,8 @@ from tests.kit.scoring.artefacts import SEED, evaluator
 from tests.kit.scoring.coins import SOURCES, coin_model
 from tests.kit.scoring.engines import score_job
 from zarathustra.core.errors import Invalid
+from zarathustra.legacy.torch_engine.engine import configure_torch
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy_torch.engine import configure_torch
 from zarathustra.scoring.worker_environment import PINS
 
 CANDIDATES = 30

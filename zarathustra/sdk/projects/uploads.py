@@ -8,7 +8,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.gateways.replication import has_enough
-from zarathustra.gateways.upload_service import BYTES_PER_SECOND, UploadService
+from zarathustra.legacy.upload_service.client import BYTES_PER_SECOND, UploadService
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, load_metadata
 

@@ -16,7 +16,7 @@ from zarathustra.formats.evaluators.goals import METRIC_NAMES
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy_torch.rounds import build_official, run_module, score_model
+from zarathustra.legacy.torch_engine.rounds import build_official, run_module, score_model
 from zarathustra.scoring.metrics import score_round
 from zarathustra.scoring.model import validate_count
 

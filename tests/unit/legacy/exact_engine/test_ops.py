@@ -9,9 +9,9 @@ from benchmarks.exact.cases import CASES, WIDE, build_architecture, draw
 from benchmarks.models.corners import Case
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.ops.operations import OPERATIONS
-from zarathustra.scoring.legacy_exact.graph import Graph
-from zarathustra.scoring.legacy_exact.ops import BUILDERS
-from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
+from zarathustra.legacy.exact_engine.graph import Graph
+from zarathustra.legacy.exact_engine.ops import BUILDERS
+from zarathustra.legacy.torch_engine.rounds import build_official, run_module
 
 TOLERANCE = 1e-5  # relative to the largest output
 WIDE_TOLERANCE = 1e-4  # for sums of 65,536 terms, which share 53 bits

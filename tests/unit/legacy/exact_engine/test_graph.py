@@ -4,7 +4,7 @@ import pytest
 from benchmarks.exact.cases import encode
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.legacy.exact_engine.graph import Graph
 
 
 def build_chain(*ops: str) -> Architecture:

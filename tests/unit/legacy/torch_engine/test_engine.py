@@ -14,12 +14,10 @@ from tests.kit.paths import ROOT
 from tests.kit.sandbox.jailed import run_in_fork
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.scoring.legacy_torch.engine import configure_torch, list_cpu_specific_libraries, name_engine
+from zarathustra.legacy.torch_engine.engine import configure_torch, list_cpu_specific_libraries, name_engine
 from zarathustra.scoring.worker_environment import PINS
 
-SCRIPT = (
-    "from zarathustra.scoring.legacy_torch.engine import find_unpinned_libraries; print(*find_unpinned_libraries())"
-)
+SCRIPT = "from zarathustra.legacy.torch_engine.engine import find_unpinned_libraries; print(*find_unpinned_libraries())"
 
 
 def find_loose(environment: dict[str, str]) -> set[str]:

@@ -30,7 +30,7 @@ from zarathustra.exact.grids import (
 from zarathustra.exact.rows import EPSILON, compute_log_softmax, compute_softmax, normalise
 from zarathustra.exact.windows import cut_windows, pad
 from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
-from zarathustra.scoring.legacy_exact.attention import attend
+from zarathustra.legacy.exact_engine.attention import attend
 
 Run = Callable[..., Array]
 Tensors = Mapping[str, Array]  # of one node, by their short names

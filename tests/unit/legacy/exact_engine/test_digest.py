@@ -5,7 +5,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.goals import METRIC_NAMES
 from zarathustra.formats.ops.operations import OPERATIONS
-from zarathustra.scoring.legacy_exact.digest import DIGESTS, FUNCTIONS, name_engine
+from zarathustra.legacy.exact_engine.digest import DIGESTS, FUNCTIONS, name_engine
 
 
 class OtherNumpy:

@@ -1,6 +1,6 @@
 """Sandboxed worker for the legacy `cpu` engine. Scores with PyTorch, and repeats each round with noise.
 
-`scorer` starts it as `python -m zarathustra.scoring.legacy_torch.worker <socket fd> <parent pid>`, with
+`scorer` starts it as `python -m zarathustra.legacy.torch_engine.worker <socket fd> <parent pid>`, with
 `worker_environment.PINS` as its entire environment. The worker imports torch and runs every op once before entering the
 sandbox, where nothing more can be loaded.
 """
@@ -10,12 +10,12 @@ import sys
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import CUDA, EXACT, Architecture
+from zarathustra.legacy.torch_engine import warmup
+from zarathustra.legacy.torch_engine.engine import configure_torch, has_gpu, name_engine
+from zarathustra.legacy.torch_engine.rounds import load_model, score_model
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
-from zarathustra.scoring.legacy_torch import warmup
-from zarathustra.scoring.legacy_torch.engine import configure_torch, has_gpu, name_engine
-from zarathustra.scoring.legacy_torch.rounds import load_model, score_model
 from zarathustra.scoring.model import validate_count
 
 # Memory beyond startup: a file of 50 million weights, float64 tensors of the model and its noisy copy, and activations.

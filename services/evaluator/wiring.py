@@ -21,15 +21,10 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import (
-    CPU,
-    CUDA,
-    EXACT,
     FLOAT32,
-    FLOAT32_ENGINES,
-    FLOAT32_LARGE,
-    LARGE,
     OPEN_FORMAT,
 )
+from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.runtime.http import build_app
 from zarathustra.runtime.lifecycle import Runtime, serve
@@ -53,7 +48,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     engines = list_engines(has_gpu=settings.cuda, takes_large=settings.large)
     if (kernels := load_kernels().name) == "numpy":  # far too slow for an operator
         runtime.log.error("No compiled kernels fit this machine, so the engine float32 is not offered")
-        engines = [engine for engine in engines if engine not in FLOAT32_ENGINES]
+        engines = [engine for engine in engines if ENGINE_SPECS[engine].is_legacy]
     runtime.log.info("Engines chosen", engines=engines, kernels=kernels)
     me = Replica(secrets.token_hex(8), f"{VERSION}; {' '.join(engines)}; {describe_platform()}", settings.workers)
     async with (
@@ -87,10 +82,14 @@ def list_engines(*, has_gpu: bool, takes_large: bool = False) -> list[str]:
 
     The bit-exact engines are built in. The `cpu` and `cuda` engines need PyTorch.
     """
-    exact = [FLOAT32, EXACT, FLOAT32_LARGE, LARGE] if takes_large else [FLOAT32, EXACT]
-    if find_spec("torch") is None:
-        return exact
-    return [*exact, CPU, CUDA] if has_gpu else [*exact, CPU]
+    has_torch = find_spec("torch") is not None
+    return [
+        name
+        for name, engine in ENGINE_SPECS.items()
+        if (has_torch or engine.is_bit_exact)
+        and (has_gpu or not engine.needs_gpu)
+        and (takes_large or not engine.is_large)
+    ]
 
 
 def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evaluate:

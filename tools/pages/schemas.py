@@ -13,6 +13,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats import architecture, metadata, open_architecture, receipt, report
+from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
@@ -107,13 +108,13 @@ def build_open_architecture() -> Schema:
     integers = _object(named | {"dtype": {"const": "int64"}, "num_values": _whole(1, MAX_EMBEDDINGS)})
     scale = {"type": "number", "minimum": open_architecture.MIN_SCALE, "maximum": open_architecture.MAX_SCALE}
     output = _object(named | {"scale": scale | {"default": 1}}, required=list(named))
-    max_work = max(price.max_work for price in architecture.PRICES.values())
+    max_work = max(engine.price.max_work for engine in ENGINE_SPECS.values())
     return _document(
         architecture.OPEN_FORMAT,
         "An open architecture: each submission brings its own graph, within ceilings for size and work.",
         {
             "format": {"enum": list(architecture.OPEN_FORMATS), "description": "`architecture/3` allows more ops"},
-            "engine": {"enum": sorted(architecture.FLOAT32_ENGINES)},
+            "engine": {"enum": [name for name, engine in ENGINE_SPECS.items() if not engine.is_legacy]},
             "inputs": _list({"anyOf": [floats, integers]}, 1, architecture.MAX_INPUTS, "shapes omit the batch"),
             "outputs": _list(output, 1, architecture.MAX_OUTPUTS, "`scale` is the unit of regression errors"),
             "max_bytes": _whole(1, STANDARD_MODEL_BYTES) | {"description": "the ceiling for a model file's size"},

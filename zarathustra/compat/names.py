@@ -105,6 +105,16 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.exact.grids.drop_tiny": "zarathustra.exact.grids.flush_tiny_to_zero",
     "zarathustra.exact.rows.compute_log_shares": "zarathustra.exact.rows.compute_log_softmax",
     "zarathustra.exact.rows.compute_shares": "zarathustra.exact.rows.compute_softmax",
+    "zarathustra.formats.architecture.EXACT_ENGINES": "zarathustra.compat.engine_sets.EXACT_ENGINES",
+    "zarathustra.formats.architecture.FLOAT32_ENGINES": "zarathustra.compat.engine_sets.FLOAT32_ENGINES",
+    "zarathustra.formats.architecture.LARGE_ENGINES": "zarathustra.compat.engine_sets.LARGE_ENGINES",
+    "zarathustra.formats.architecture.PRICES": "zarathustra.compat.engine_sets.PRICES",
+    "zarathustra.formats.architecture.SUCCESSORS": "zarathustra.compat.engine_sets.SUCCESSORS",
+    "zarathustra.formats.engines.EXACT_ENGINES": "zarathustra.compat.engine_sets.EXACT_ENGINES",
+    "zarathustra.formats.engines.FLOAT32_ENGINES": "zarathustra.compat.engine_sets.FLOAT32_ENGINES",
+    "zarathustra.formats.engines.LARGE_ENGINES": "zarathustra.compat.engine_sets.LARGE_ENGINES",
+    "zarathustra.formats.engines.PRICES": "zarathustra.compat.engine_sets.PRICES",
+    "zarathustra.formats.engines.SUCCESSORS": "zarathustra.compat.engine_sets.SUCCESSORS",
     "zarathustra.formats.evaluators.augmentation.find_directions": (
         "zarathustra.formats.evaluators.augmentation.find_spatial_axes"
     ),

@@ -28,16 +28,14 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import (
     CPU,
     CUDA,
+    ENGINE_SPECS,
     ENGINES,
     EXACT,
-    EXACT_ENGINES,
     FLOAT32,
-    FLOAT32_ENGINES,
     FLOAT32_LARGE,
     LARGE,
-    LARGE_ENGINES,
-    PRICES,
-    SUCCESSORS,
+    EngineSpec,
+    find_engine,
 )
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.nodes import (
@@ -67,22 +65,17 @@ __all__ = [
     "CUDA",
     "ENGINES",
     "EXACT",
-    "EXACT_ENGINES",
     "FLOAT32",
-    "FLOAT32_ENGINES",
     "FLOAT32_LARGE",
     "FORMAT",
     "LARGE",
-    "LARGE_ENGINES",
     "MAX_BATCH",
     "MAX_INPUTS",
     "MAX_NODES",
     "MAX_OUTPUTS",
     "OPEN_FORMAT",
     "OPEN_FORMATS",
-    "PRICES",
     "REQUIRED_KEYS",
-    "SUCCESSORS",
     "Architecture",
     "Input",
     "Node",
@@ -99,7 +92,7 @@ REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
 LEAST_BATCH_ELEMENTS = 2**19  # minimum for bit-exact engines; larger models get bigger batches to reuse their weights
 MAX_BATCH = 4096  # samples; larger batches are no faster
 
-MAX_NODES = max(price.max_nodes for price in PRICES.values())
+MAX_NODES = max(engine.price.max_nodes for engine in ENGINE_SPECS.values())
 
 
 @dataclass(frozen=True)
@@ -124,13 +117,17 @@ class Architecture:
     output_bounds: tuple[float, ...] = ()  # in an open-architecture project, outputs are clipped to ± these
 
     @property
+    def engine_spec(self) -> EngineSpec:
+        return ENGINE_SPECS[self.engine]
+
+    @property
     def price(self) -> ScorePrice:
         """The inference engine's resource limits, and its cost estimates for everything other than the ops."""
-        return PRICES[self.engine]
+        return self.engine_spec.price
 
     @property
     def is_exact(self) -> bool:
-        return self.engine in EXACT_ENGINES
+        return self.engine_spec.is_bit_exact
 
     @property
     def batch_size(self) -> int:
@@ -175,13 +172,13 @@ def parse_architecture(raw: bytes) -> Architecture:
 
     engine = _parse_engine(document.get("engine", CPU))
     inputs = parse_inputs(document["inputs"])
-    nodes = parse_nodes(document["nodes"], inputs, GraphRules(engine, OPERATIONS, PRICES[engine].max_nodes))
+    nodes = parse_nodes(document["nodes"], inputs, GraphRules(engine.name, OPERATIONS, engine.price.max_nodes))
     outputs = parse_node_ids(document["outputs"], "outputs", nodes, high=MAX_OUTPUTS)
     validate_used(nodes, outputs, inputs)
     frozen = _parse_base(document["base"], nodes) if "base" in document else frozenset[str]()
     ends_in_logits = len(outputs) == 1 and nodes[-1].op == "Linear" and len(nodes[-1].cost.shape) == 2
-    is_late = engine in {LARGE, *FLOAT32_ENGINES} and ends_in_logits
-    return replace(build_architecture(inputs, nodes, outputs, engine=engine, is_late=is_late), frozen=frozen)
+    is_late = engine.has_lazy_logits and ends_in_logits
+    return replace(build_architecture(inputs, nodes, outputs, engine=engine.name, is_late=is_late), frozen=frozen)
 
 
 def build_architecture(
@@ -199,17 +196,17 @@ def build_architecture(
         parameters=sum(node.parameters for node in nodes),
         flops=sum(node.cost.flops for node in nodes),
         activations=sum(node.activations for node in nodes),
-        live_elements=enforce_limit("live activations", live_elements, PRICES[engine].max_live_elements),
+        live_elements=enforce_limit("live activations", live_elements, ENGINE_SPECS[engine].price.max_live_elements),
         work=sum(node.work for node in nodes),
         batch_work=sum(node.batch_work for node in nodes),
         is_late=is_late,
     )
 
 
-def _parse_engine(value: object) -> str:
-    if value not in ENGINES:
+def _parse_engine(value: object) -> EngineSpec:
+    if (engine := find_engine(value)) is None:
         raise Invalid(Reason.BAD_ARGUMENT, "unknown engine", engine=str(value)[:64])
-    return str(value)
+    return engine
 
 
 def _parse_base(value: object, nodes: tuple[Node, ...]) -> frozenset[str]:

@@ -15,7 +15,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import SUCCESSORS, Node
+from zarathustra.formats.architecture import Node
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.ops.costs import Shape, get_integer
@@ -72,9 +72,9 @@ def validate_causality(architecture: AnyArchitecture) -> None:
         raise _build_error("an open architecture lets a model read it; a language model needs a fixed architecture")
     values = {item.id: _Sequence(item.shape, item.shape[0]) for item in architecture.inputs}
     for node in architecture.nodes:
-        if architecture.engine in SUCCESSORS and node.op in LEAK_BY_ROUNDING:
+        if (successor := architecture.engine_spec.successor) and node.op in LEAK_BY_ROUNDING:
             why = f"the engine {architecture.engine} leaks later tokens through the rounding of node {node.id!r}"
-            raise _build_error(f"{why}: use the engine {SUCCESSORS[architecture.engine]}")
+            raise _build_error(f"{why}: use the engine {successor}")
         values[node.id] = _follow(node, [values[name] for name in node.sources])
     output = values[architecture.outputs[0]]
     if output.cause is not None:

@@ -8,7 +8,7 @@ from typing import TypeGuard
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.engines import EXACT, EXACT_ENGINES, FLOAT32, FLOAT32_ENGINES, LARGE, PRICES
+from zarathustra.formats.engines import ENGINE_SPECS, EXACT, FLOAT32
 from zarathustra.formats.ops.costs import Arguments, ArgumentValue, Cost, Shape
 from zarathustra.formats.ops.float32_prices import Layout, estimate_usage
 from zarathustra.formats.ops.operations import (
@@ -95,7 +95,8 @@ def _parse_input(value: object, is_open: bool) -> Input:
 
 def parse_nodes(value: object, inputs: tuple[Input, ...], rules: GraphRules) -> tuple[Node, ...]:
     """Parse and validate a graph's `nodes`, and estimate their cost. Raises Invalid."""
-    price = PRICES[rules.engine]
+    engine = ENGINE_SPECS[rules.engine]
+    price = engine.price
     shapes: dict[str, Shape] = {item.id: item.shape for item in inputs}
     layouts = dict.fromkeys(shapes, Layout.PLAIN)
     integers = frozenset(item.id for item in inputs if item.is_integer)
@@ -105,7 +106,7 @@ def parse_nodes(value: object, inputs: tuple[Input, ...], rules: GraphRules) -> 
     for item in expect_list(value, "nodes", low=1, high=rules.max_nodes):
         node = _parse_node(item, shapes, integers, rules)
         node = replace(node, owner=_find_weights_owner(node, expect_object(item, "a node"), nodes))
-        if rules.engine in FLOAT32_ENGINES:
+        if not engine.is_legacy:
             node = _with_float32_cost(node, shapes, layouts)
         shapes[node.id], layouts[node.id] = node.cost.shape, node.layout
         nodes.append(node)
@@ -127,8 +128,8 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
     if not isinstance(op, str) or op not in rules.ops:
         raise Invalid(Reason.UNKNOWN_OP, "op is not allowed in this architecture", id=identifier, op=str(op)[:64])
 
-    operation, engine = rules.ops[op], rules.engine
-    if operation.is_exact and engine not in EXACT_ENGINES:
+    operation, engine = rules.ops[op], ENGINE_SPECS[rules.engine]
+    if operation.is_exact and not engine.is_bit_exact:
         raise Invalid(Reason.UNKNOWN_OP, f"this op needs the engine {FLOAT32} or {EXACT}", id=identifier, op=op)
     sources = _parse_sources(fields["in"], operation, shapes)
     if any((source in integers) != operation.is_indexed for source in sources):
@@ -138,7 +139,7 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
     taken = [shapes[source] for source in sources]
     cost = operation.measure(taken, arguments)
     work, batch_work = cost.compute_work(taken), cost.batch_work
-    if engine in (EXACT, LARGE):
+    if engine.is_legacy and engine.is_bit_exact:
         work = operation.price.compute_work(cost, taken)
         batch_work = operation.price.compute_batch_work(cost, arguments)
     return Node(identifier, op, sources, arguments, cost, work, batch_work, owner=identifier)

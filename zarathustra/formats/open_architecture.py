@@ -31,7 +31,7 @@ from zarathustra.formats.architecture import (
     Architecture,
     parse_architecture,
 )
-from zarathustra.formats.engines import FLOAT32, FLOAT32_ENGINES, PRICES
+from zarathustra.formats.engines import ENGINE_SPECS, FLOAT32, EngineSpec, find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, STANDARD_MODEL_BYTES
 from zarathustra.formats.nodes import MAX_OUTPUTS, Input, parse_count, parse_identifier, parse_inputs, parse_shape
 from zarathustra.formats.ops.costs import Shape
@@ -80,8 +80,12 @@ class OpenArchitecture:
         return self.batch_size * self.max_work
 
     @property
+    def engine_spec(self) -> EngineSpec:
+        return ENGINE_SPECS[self.engine]
+
+    @property
     def price(self) -> ScorePrice:
-        return PRICES[self.engine]
+        return self.engine_spec.price
 
     @property
     def outputs(self) -> tuple[str, ...]:
@@ -134,7 +138,7 @@ def parse_open_architecture(raw: bytes) -> OpenArchitecture:
         raise Invalid(Reason.BAD_FORMAT, f"format is not {' or '.join(OPEN_FORMATS)}")
     validate_keys(document, "architecture", required=REQUIRED_KEYS, optional=("batch_size",))
     engine = document["engine"]
-    if not isinstance(engine, str) or engine not in FLOAT32_ENGINES:
+    if (spec := find_engine(engine)) is None or spec.is_legacy:
         raise Invalid(Reason.BAD_ARGUMENT, f"an open architecture needs the engine {FLOAT32}", engine=str(engine)[:64])
     inputs = parse_inputs(document["inputs"], is_open=True)
     outputs = tuple(map(_parse_output, expect_list(document["outputs"], "outputs", low=1, high=MAX_OUTPUTS)))
@@ -148,9 +152,9 @@ def parse_open_architecture(raw: bytes) -> OpenArchitecture:
         output_specs=outputs,
         ops=ops,
         max_bytes=parse_count(document["max_bytes"], "max_bytes", high=STANDARD_MODEL_BYTES),
-        max_work=parse_count(document["max_work"], "max_work", high=PRICES[engine].max_work),
+        max_work=parse_count(document["max_work"], "max_work", high=spec.price.max_work),
         batch_size=parse_count(document.get("batch_size", DEFAULT_BATCH_SIZE), "batch_size", high=MAX_BATCH),
-        engine=engine,
+        engine=spec.name,
     )
 
 

@@ -6,7 +6,8 @@ These features are opt-in because operators on older software versions do not su
 from contextlib import suppress
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import FLOAT32, FLOAT32_ENGINES, OPEN_FORMATS
+from zarathustra.formats.architecture import FLOAT32, OPEN_FORMATS
+from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import find_opt_in_format
@@ -23,7 +24,7 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     names = [name] if (name := find_opt_in_format(evaluator)) else []
     with suppress(Invalid):
         document = parse_object(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
-        if document.get("engine") in tuple(FLOAT32_ENGINES):
+        if (engine := find_engine(document.get("engine"))) and not engine.is_legacy:
             names.append(FLOAT32)
         if document.get("format") in OPEN_FORMATS:
             names += OPEN_FORMATS[: OPEN_FORMATS.index(document["format"]) + 1]

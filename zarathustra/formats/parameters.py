@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import FLOAT32_LARGE, Architecture
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.ops.costs import TensorSpec
@@ -49,7 +49,7 @@ def compute_parameters_limit(architecture: AnyArchitecture) -> int:
     """
     if isinstance(architecture, OpenArchitecture):
         return architecture.max_bytes
-    if architecture.engine != FLOAT32_LARGE:
+    if architecture.engine_spec.is_legacy or not architecture.engine_spec.is_large:
         return STANDARD_MODEL_BYTES
     base = compute_max_bytes(architecture.base_tensors, limit=MAX_PARAMETERS_BYTES) if architecture.frozen else 0
     return MAX_PARAMETERS_BYTES - base // 2

@@ -27,7 +27,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats import versions
-from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES
+from zarathustra.formats.architecture import CPU, EXACT
+from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES, MAX_SAMPLES, MIN_DEALT_SAMPLES, MIN_SAMPLES
 from zarathustra.formats.evaluators.goals import MAX_LOSS
@@ -94,20 +95,20 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
     """
     if len(raw) > MAX_EVALUATOR_BYTES:
         raise Invalid(Reason.OVERSIZE, "evaluator is too long", length=len(raw), limit=MAX_EVALUATOR_BYTES)
-    tree = _parse(raw)
+    tree, is_bit_exact = _parse(raw), ENGINE_SPECS[engine].is_bit_exact
     imports = dict(_iter_imports(tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
     for name, line in imports.items():
-        if name not in (EXACT_IMPORTS if engine in EXACT_ENGINES else ALLOWED_IMPORTS):
+        if name not in (EXACT_IMPORTS if is_bit_exact else ALLOWED_IMPORTS):
             raise _invalid("the evaluator may not import this module", module=name[:64], line=line)
     constants = dict(_iter_constants(tree, CONSTANTS))
     if constants.get("DATA") != find_named_cid(raw):
         raise _invalid('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
     _validate_function(tree, has_data=has_data)
-    if engine not in EXACT_ENGINES and constants.keys() & {"CALLS", "DIFFERENCE_RANGE", "GRID"}:
+    if not is_bit_exact and constants.keys() & {"CALLS", "DIFFERENCE_RANGE", "GRID"}:
         raise _invalid(f"CALLS, DIFFERENCE_RANGE and GRID need the engine {EXACT}")
-    low = MIN_DEALT_SAMPLES if (has_data or "CALLS" in constants) and engine in EXACT_ENGINES else MIN_SAMPLES
+    low = MIN_DEALT_SAMPLES if (has_data or "CALLS" in constants) and is_bit_exact else MIN_SAMPLES
     loss_range = _parse_range("LOSS_RANGE", constants, MAX_LOSS)
     _parse_range("GRID", constants, 1.0)
     return PythonEvaluator(

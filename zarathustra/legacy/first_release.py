@@ -4,7 +4,6 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
-from zarathustra.formats.architecture import SUCCESSORS
 from zarathustra.formats.evaluators.data_set import DTYPES
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
@@ -26,7 +25,7 @@ async def needs_second_release(architecture: bytes, evaluator: bytes, artefacts:
     """
     parsed = parse_any_architecture(architecture)
     if isinstance(parsed, OpenArchitecture) or parsed.is_exact:
-        return parsed.engine in SUCCESSORS  # later engines have their own entry in FORMATS
+        return parsed.engine_spec.is_legacy  # later engines have their own entry in FORMATS
     if any(node.owner != node.id for node in parsed.nodes) or _has_later_keys(evaluator):
         return True
     cid = find_named_cid(evaluator)

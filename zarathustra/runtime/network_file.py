@@ -33,7 +33,8 @@ from zarathustra.core.config_files import parse_json
 from zarathustra.core.formatting.amounts import is_token_symbol
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
-from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32, FLOAT32_ENGINES
+from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32
+from zarathustra.formats.engines import list_known_engines
 from zarathustra.store.endpoints import is_loopback
 
 IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # without Gateways, at least one is required
@@ -62,7 +63,7 @@ class Network:
     @property
     def required_formats(self) -> tuple[str, ...]:
         """The artefact formats and engines that every operator must enable in its FORMATS setting."""
-        engines = (FLOAT32,) if FLOAT32_ENGINES.intersection(self.engines) else ()
+        engines = (FLOAT32,) if any(not engine.is_legacy for engine in list_known_engines(self.engines)) else ()
         return tuple(dict.fromkeys((*self.formats, *engines)))
 
     @property

@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 import numpy as np
 
-from zarathustra.formats.architecture import FLOAT32_ENGINES, Architecture
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
 from zarathustra.legacy.exact_engine.graph import Graph as ExactGraph
@@ -40,9 +40,9 @@ def build_graph(architecture: Architecture, tensors: Tensors) -> Graph:
     """
     if architecture.output_bounds:
         return BoundedGraph(architecture, tensors)
-    if architecture.engine in FLOAT32_ENGINES:
-        return Float32Graph(architecture, tensors)
-    return ExactGraph(architecture, tensors)
+    if architecture.engine_spec.is_legacy:
+        return ExactGraph(architecture, tensors)
+    return Float32Graph(architecture, tensors)
 
 
 def iter_sequence_losses(

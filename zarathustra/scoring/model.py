@@ -16,7 +16,7 @@ from torch.overrides import TorchFunctionMode
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, Architecture, compute_last_uses, parse_architecture
+from zarathustra.formats.architecture import Architecture, compute_last_uses, parse_architecture
 from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
 from zarathustra.formats.parameters import Tensors, compute_parameters_limit, parse_base
 from zarathustra.formats.tensor_file import MAX_HEADER_BYTES
@@ -164,7 +164,7 @@ def validate_count(architecture: Architecture) -> Architecture:
 def build_with(architecture: Architecture, tensors: Mapping[str, Tensor], dtype: torch.dtype) -> GraphModule:
     """Build a module in evaluation mode on the engine's device (CPU or GPU), with `tensors` cast to `dtype`."""
     module = _build_on_meta(architecture)
-    device = CUDA if architecture.engine == CUDA else CPU
+    device = "cuda" if architecture.engine_spec.needs_gpu else "cpu"
     for node, layer in zip(architecture.nodes, module.layers, strict=True):
         stored = {spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors}
         state = {name: tensor.to(device, dtype) for name, tensor in stored.items()}

@@ -14,7 +14,7 @@ from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, FLOAT32_ENGINES, LARGE_ENGINES
+from zarathustra.formats.engines import ENGINE_SPECS, EXACT, EngineSpec, find_engine
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.sandbox.process import SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import (
@@ -48,6 +48,7 @@ CUDA_WORKER: Program = ("zarathustra.legacy.torch_engine.cuda_worker", CUDA_PINS
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
 LARGE_TIMES = 4  # ratio of the work budgets of `exact-large` and `exact`
 MAX_KNOWN_ARCHITECTURES = 64  # size of the cache that maps architectures to engines
+FALLBACK_ENGINE = ENGINE_SPECS[EXACT]  # for an invalid architecture: its worker reports the error
 
 
 class WorkerDied(Exception):  # noqa: N818  (an event, not yet an error)
@@ -138,7 +139,7 @@ class Scorer:
         self._takes_large = takes_large
         self._worker = Worker((program[0], {**program[1], **LARGE_MODELS}) if takes_large else program)
         self._pinned_worker = Worker(pinned_program)
-        self._engines = BoundedDict[bytes, str | None](MAX_KNOWN_ARCHITECTURES)
+        self._engines = BoundedDict[bytes, EngineSpec](MAX_KNOWN_ARCHITECTURES)
         self._owner_code = OwnerCode(environment=code_environment)
         self._solver_code = OwnerCode(module=SOLVER_MODULE, environment=code_environment)
         self.engine = ""  # the engine name reported by the worker of the last job
@@ -168,15 +169,15 @@ class Scorer:
         Without an architecture, starts the exact-engine worker. Raises Retry(SANDBOX_UNAVAILABLE), or Retry(NO_TORCH)
         if the architecture needs PyTorch and it is not installed.
         """
-        worker = self._worker
+        engine = FALLBACK_ENGINE
         if architecture is not None:
             with suppress(WorkerDied):  # `score` will say why
-                worker = await self._find_worker(architecture)
-        return await self._start(worker, architecture or b"")
+                engine = await self._fetch_engine(architecture)
+        return await self._start(engine)
 
-    async def _start(self, worker: Worker, architecture: bytes) -> str:
-        _, greeting = await worker.start()
-        return parse_engine(greeting, is_float32=self._engines.get(architecture) in FLOAT32_ENGINES)
+    async def _start(self, engine: EngineSpec) -> str:
+        _, greeting = await self._get_worker(engine).start()
+        return parse_engine(greeting, is_float32=not engine.is_legacy)
 
     async def stop(self) -> None:
         """Kill the worker processes and the Python evaluators' fork servers. Idempotent."""
@@ -260,13 +261,14 @@ class Scorer:
 
     async def _run_once(self, job: ScoringJob, step: Callable[[Worker], Awaitable[T]], spent: float | None) -> T:
         self.engine = ""
-        worker = await self._find_worker(job.architecture)
-        if worker is self._pinned_worker:
+        engine = await self._fetch_engine(job.architecture)
+        worker = self._get_worker(engine)
+        if not engine.is_bit_exact:
             if spent is not None:
                 raise NotDivisible
             await self._unload()  # the two workers share one core's memory
-        self.engine = await self._start(worker, job.architecture)  # not counted against the time limit
-        seconds = self._score_seconds * (LARGE_TIMES if self._engines[job.architecture] in LARGE_ENGINES else 1)
+        self.engine = await self._start(engine)  # not counted against the time limit
+        seconds = self._score_seconds * (LARGE_TIMES if engine.is_large else 1)
         if spent is not None and spent >= seconds:  # checked here: a timer would kill the worker
             raise Retry(Reason.TIMEOUT, "score model", seconds=seconds)
         try:
@@ -290,21 +292,20 @@ class Scorer:
         await self._owner_code.stop()
         await self._solver_code.stop()
 
-    async def _find_worker(self, architecture: bytes) -> Worker:
-        """Return the worker process that can run an architecture.
-
-        An invalid architecture goes to the worker for the bit-exact engines, which reports the error.
-        """
+    async def _fetch_engine(self, architecture: bytes) -> EngineSpec:
+        """Ask the sandboxed worker for an architecture's engine. Raises Retry if this scorer does not run it."""
         if architecture not in self._engines:
             answer = await self._worker.ask(EngineRequest(architecture), max_bytes=MAX_ENGINE_ANSWER_BYTES)
-            self._engines[architecture] = parse_engine_response(answer)
-        if (engine := self._engines[architecture]) in LARGE_ENGINES and not self._takes_large:
-            raise Retry(Reason.TOO_LARGE, "this operator does not score models of this engine", engine=engine)
-        if self._engines[architecture] not in (CPU, CUDA):
-            return self._worker
-        if find_spec("torch") is None:
-            raise Retry(Reason.NO_TORCH, "this project's engine needs torch", engine=self._engines[architecture])
-        return self._pinned_worker
+            self._engines[architecture] = find_engine(parse_engine_response(answer)) or FALLBACK_ENGINE
+        engine = self._engines[architecture]
+        if engine.is_large and not self._takes_large:
+            raise Retry(Reason.TOO_LARGE, "this operator does not score models of this engine", engine=engine.name)
+        if not engine.is_bit_exact and find_spec("torch") is None:
+            raise Retry(Reason.NO_TORCH, "this project's engine needs torch", engine=engine.name)
+        return engine
+
+    def _get_worker(self, engine: EngineSpec) -> Worker:
+        return self._worker if engine.is_bit_exact else self._pinned_worker
 
     async def _run_python_evaluator(
         self, worker: Worker, job: ScoringJob, declared: PythonEvaluator, rounds: range

@@ -1,7 +1,8 @@
 """Sandboxed worker process that scores models one after another with the bit-exact engines, without PyTorch.
 
 `scorer` starts it as `python -m zarathustra.scoring.worker <socket fd> <parent pid>`. Its environment is
-`worker_environment.PLAIN`, plus `LARGE_MODELS` if it serves large models. The PyTorch workers are in `legacy_torch`.
+`worker_environment.PLAIN`, plus `LARGE_MODELS` if it serves large models. The PyTorch workers are in
+`legacy.torch_engine`.
 """
 
 import os

@@ -1,7 +1,7 @@
 """The complete environment variables of sandboxed processes.
 
 The exact engines give the same results on any code path and use `PLAIN`. The `cpu` and `cuda` engines and Python
-evaluators use `PINS`, which forces one code path on every x86-64 CPU. `legacy_torch.engine` and the zygote check that
+evaluators use `PINS`, which forces one code path on every x86-64 CPU. `legacy.torch_engine` and the zygote check that
 the libraries obey.
 """
 

@@ -22,7 +22,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.formats.architecture import CPU, CUDA, ENGINES, FLOAT32_ENGINES, LARGE_ENGINES
+from zarathustra.formats.architecture import CPU, ENGINES
+from zarathustra.formats.engines import find_engine
 from zarathustra.gateways.directory import Peer
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.sdk.network.client import Reader
@@ -227,14 +228,16 @@ def validate_engines(offered: Set[str], *, needed: Set[str]) -> None:
         raise Invalid(reason, f"the evaluator lacks engines that this network uses: {text}")
 
 
-def _explain_missing_engine(engine: str, offered: Set[str]) -> tuple[Reason, str]:
-    if engine in {CPU, CUDA} and CPU not in offered:
+def _explain_missing_engine(name: str, offered: Set[str]) -> tuple[Reason, str]:
+    if (engine := find_engine(name)) is None:
+        return Reason.BAD_FORMAT, "a newer release"
+    if not engine.is_bit_exact and CPU not in offered:
         return Reason.NO_TORCH, "torch, which the image zarathustra-evaluator and the extra `evaluation` have"
-    if engine == CUDA:
+    if engine.needs_gpu:
         return Reason.NO_GPU, "a GPU and CUDA=true"
-    if engine in LARGE_ENGINES and engine.removesuffix("-large") in offered:
+    if engine.is_large and name.removesuffix("-large") in offered:
         return Reason.TOO_LARGE, "LARGE=true"
-    if engine in FLOAT32_ENGINES:
+    if not engine.is_legacy:
         return Reason.BAD_FORMAT, "release 0.3.0 or later, on a CPU with AVX2 or NEON"
     return Reason.BAD_FORMAT, "a newer release"
 

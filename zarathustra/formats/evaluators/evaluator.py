@@ -24,7 +24,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
-from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES, Input
+from zarathustra.formats.architecture import CPU, EXACT, Input
+from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators.data_set import DataSet, Drawn, parse_data_set
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
@@ -70,9 +71,13 @@ class Evaluator:
     requires_causality: bool = False  # of a language model
 
     @property
+    def is_bit_exact(self) -> bool:
+        return ENGINE_SPECS[self.engine].is_bit_exact
+
+    @property
     def dealt(self) -> DataSet | None:
         """The data set, if an evaluation samples its rows without replacement; otherwise None."""
-        return self.data if self.engine in EXACT_ENGINES and self.holdout is None else None
+        return self.data if self.is_bit_exact and self.holdout is None else None
 
     def iter_blocks(self, inputs: tuple[Input, ...]) -> Iterator[Samples]:
         """Yield the rows of a competition's data file as model inputs, in consecutive blocks for the jackknife.
@@ -116,7 +121,7 @@ class Evaluator:
 
     def _create_rng(self, key: bytes) -> Random:
         number = int.from_bytes(key[:16], "big")
-        return RandomStream(np.random.Philox(key=number)) if self.engine in EXACT_ENGINES else open_generator(number)
+        return RandomStream(np.random.Philox(key=number)) if self.is_bit_exact else open_generator(number)
 
     def _add_generated_inputs(self, drawn: Drawn, inputs: tuple[Input, ...], random: Random) -> Samples:
         """Generate the inputs that do not come from the data set, and add them to `drawn`."""
@@ -174,18 +179,17 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
     fed = {name: one for name, one in fields.items() if one.get("generator") == "data"}
     data = parse_data_set(document.get("data"), fed) if fed or "data" in document else None
     generators = {name: _parse_generator(one) for name, one in fields.items() if name not in fed}
-    functions = TARGET_FUNCTIONS if engine in EXACT_ENGINES else PINNED_FUNCTIONS
+    is_bit_exact = ENGINE_SPECS[engine].is_bit_exact
+    functions = TARGET_FUNCTIONS if is_bit_exact else PINNED_FUNCTIONS
     goals = parse_goals(document, Vocabulary({*inputs, *(data.label_names if data else ())}, functions))
-    if engine not in EXACT_ENGINES and any(
-        goal.definition.is_language_model or goal.difference_range for goal in goals
-    ):
+    if not is_bit_exact and any(goal.definition.is_language_model or goal.difference_range for goal in goals):
         raise Invalid(Reason.BAD_EVALUATOR, f"next_token and difference_range need the engine {EXACT}", engine=engine)
     return Evaluator(
         generators=generators,
         data=data,
         integers={name: _parse_integers(one) for name, one in fields.items() if one.get("generator") == "integers"},
         goals=goals,
-        samples=_parse_samples(document, goals, data if engine in EXACT_ENGINES else None, rounds),
+        samples=_parse_samples(document, goals, data if is_bit_exact else None, rounds),
         engine=engine,
         requires_causality=document["format"] == EVALUATOR_4,
     )
@@ -201,7 +205,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     version = int(str(document["format"]).removeprefix("evaluator/"))
     optional = ("bytes_per_token", *(COMPETITION_OPTIONS if version >= 4 else ()))
     validate_keys(document, "evaluator", required=required, optional=optional)
-    if engine not in EXACT_ENGINES:
+    if not ENGINE_SPECS[engine].is_bit_exact:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs the engine {EXACT}", engine=engine)
     inputs = expect_object(document["inputs"], "inputs")
     fields = {name: expect_object(value, "an input") for name, value in inputs.items()}

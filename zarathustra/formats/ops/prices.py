@@ -1,4 +1,4 @@
-"""Resource limits of the bit-exact inference engines, and compute cost estimates for the legacy `exact` engine's ops.
+"""Resource limits of the inference engines, and compute cost estimates for the legacy `exact` engine's ops.
 
 Work is measured as in `costs`, with the same formulas for FLOPs, elements and tensors. An op's overhead (its "price")
 adds:
@@ -117,4 +117,19 @@ FLOAT32_LARGE_PRICE = replace(
     max_base_bytes=MAX_ARTEFACT_BYTES,
     max_nodes=1024,
     max_resident_elements=200_000_000,
+)
+
+# The `cpu` and `cuda` engines, whose op costs are in `costs`.
+# The budget is five minutes on a core that multiplies matrices at 14 GFLOP/s, the speed with pinned kernels. The second
+# run is the stability check. Rows are sampled with replacement, so there is no shuffling cost.
+PINNED_PRICE = ScorePrice(
+    runs=2,
+    drawn=512,
+    scored=2_048,
+    loaded=256,
+    dealt=0,
+    sent=64,
+    max_work=4_000_000_000_000,
+    max_sample_flops=5_000_000_000,
+    max_sample_activations=16_000_000,
 )

@@ -13,7 +13,8 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import SUCCESSORS, Architecture, Node, parse_architecture
+from zarathustra.formats.architecture import Architecture, Node, parse_architecture
+from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.ops.costs import get_integer
 
@@ -26,7 +27,7 @@ def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
 
     Only the legacy `exact` engines have this leak, because their rounding depends on the whole sequence.
     """
-    if architecture.engine not in SUCCESSORS:
+    if not architecture.engine_spec.successor:
         return None
     is_language_model = False
     with suppress(Invalid):  # a Python evaluator declares no metric
@@ -55,7 +56,7 @@ def _is_causal(convolution: Node, architecture: Architecture) -> bool:
 def validate_no_leak(architecture: Architecture, evaluator: bytes) -> None:
     """Raise Invalid(BAD_ARGUMENT) if a new project's engine would leak future tokens to a causal model."""
     if node := find_leak(architecture, evaluator):
-        fix = f'set "engine": "{SUCCESSORS[architecture.engine]}" in architecture.json, on a network that lists it'
+        fix = f'set "engine": "{architecture.engine_spec.successor}" in architecture.json, on a network that lists it'
         raise Invalid(Reason.BAD_ARGUMENT, f"the engine {architecture.engine} {LEAK}: {fix}", node=node.id)
 
 
@@ -65,7 +66,7 @@ def describe_leak(architecture: bytes, evaluator: bytes) -> str:
         if find_leak(parsed := parse_architecture(architecture), evaluator):
             return (
                 f"This project's engine, {parsed.engine}, {LEAK}. Its owner should close it, and publish it again with "
-                f"the engine {SUCCESSORS[parsed.engine]}."
+                f"the engine {parsed.engine_spec.successor}."
             )
     return ""
 
@@ -76,7 +77,7 @@ def describe_small_columns(engine: str, rows: NDArray[Any]) -> str:
     The legacy `exact` engines round each row relative to its largest value. Returns an empty string if no column is at
     risk.
     """
-    if engine not in SUCCESSORS or rows.ndim != 2:
+    if not (successor := ENGINE_SPECS[engine].successor) or rows.ndim != 2:
         return ""
     sizes = np.abs(rows.astype(np.float32, copy=False)).max(axis=0)
     smallest, largest = sizes.min(where=sizes > 0, initial=np.inf), sizes.max()
@@ -84,5 +85,5 @@ def describe_small_columns(engine: str, rows: NDArray[Any]) -> str:
         return ""
     return (
         f"The engine {engine} loses small columns beside large ones, and these reach {smallest:.3g} and {largest:.3g}, "
-        f"so it will score models wrongly. Standardize the columns, or use the engine {SUCCESSORS[engine]}."
+        f"so it will score models wrongly. Standardize the columns, or use the engine {successor}."
     )

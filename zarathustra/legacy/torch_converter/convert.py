@@ -18,7 +18,8 @@ from torch import Tensor, nn
 from zarathustra.converters.torch_utils import copy_module, flatten_outputs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import EXACT, FORMAT, PRICES, Architecture, parse_architecture
+from zarathustra.formats.architecture import EXACT, FORMAT, Architecture, parse_architecture
+from zarathustra.formats.engines import ENGINE_SPECS, ENGINES
 from zarathustra.formats.parameters import Tensors, parse_model, parse_trained
 from zarathustra.legacy.exact_engine.rounding import describe_small_columns
 from zarathustra.legacy.torch_converter.draft import Draft
@@ -96,8 +97,8 @@ def _convert(
     module: nn.Module, example: Tensor | tuple[Tensor, ...], engine: str
 ) -> tuple[GraphModule, bytes, frozenset[str]]:
     """Convert a module. Return the equivalent `GraphModule`, its architecture file, and the ids of trainable nodes."""
-    if engine not in PRICES:
-        raise Invalid(Reason.BAD_ARGUMENT, f"unknown engine: choose one of {', '.join(PRICES)}", engine=engine)
+    if engine not in ENGINES:
+        raise Invalid(Reason.BAD_ARGUMENT, f"unknown engine: choose one of {', '.join(ENGINES)}", engine=engine)
     batches = example if isinstance(example, tuple) else (example,)
     for batch in filter(Tensor.is_floating_point, batches):
         if warning := describe_small_columns(engine, batch.detach().cpu().float().numpy()):
@@ -166,14 +167,14 @@ def _validate_parameter_count(parts: Mapping[str, nn.Module], engine: str) -> No
     """
     sizes = {one: (one.numel(), place) for place, part in parts.items() for one in part.parameters(recurse=False)}
     count = sum(size for size, _ in sizes.values())
-    limit = PRICES[engine].max_parameters
+    limit = ENGINE_SPECS[engine].price.max_parameters
     if count > limit:
         _, largest = max(sizes.values())
         raise Invalid(Reason.TOO_EXPENSIVE, f"too many parameters: {ADVICE}", count=count, limit=limit, module=largest)
 
 
 def _parse(document: Document) -> Architecture:
-    count, limit = len(document["nodes"]), PRICES[document["engine"]].max_nodes
+    count, limit = len(document["nodes"]), ENGINE_SPECS[document["engine"]].price.max_nodes
     if count > limit:
         raise Invalid(Reason.TOO_EXPENSIVE, "too many ops: use a model with fewer layers", count=count, limit=limit)
     try:

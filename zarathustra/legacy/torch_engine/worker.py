@@ -9,7 +9,7 @@ import sys
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CUDA, EXACT, Architecture
+from zarathustra.formats.architecture import EXACT, Architecture
 from zarathustra.legacy.torch_engine import warmup
 from zarathustra.legacy.torch_engine.engine import configure_torch, has_gpu, name_engine
 from zarathustra.legacy.torch_engine.rounds import load_model, score_model
@@ -40,7 +40,7 @@ def validate_engine(architecture: Architecture) -> Architecture:
     """Return the architecture. Raises Invalid if this worker cannot run it or PyTorch builds unexpected tensors."""
     if architecture.is_exact:
         raise Invalid(Reason.BAD_ARGUMENT, "another engine computes this architecture", engine=EXACT)
-    if architecture.engine == CUDA and not has_gpu():
+    if architecture.engine_spec.needs_gpu and not has_gpu():
         raise Invalid(Reason.NO_GPU, "this worker has no GPU")
     return validate_count(architecture)
 

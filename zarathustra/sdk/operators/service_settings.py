@@ -11,7 +11,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.files.user_files import read_file
-from zarathustra.formats.architecture import CPU, CUDA, LARGE_ENGINES
+from zarathustra.formats.engines import list_known_engines
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.store.endpoints import is_loopback
 
@@ -38,7 +38,8 @@ class ServiceSettings:
 
         This is `repository`, as for the other services, with the suffix `-evaluator` if a scoring engine needs torch.
         """
-        return f"{repository}-evaluator" if {CPU, CUDA}.intersection(self.engines) else repository
+        needs_torch = any(not engine.is_bit_exact for engine in list_known_engines(self.engines))
+        return f"{repository}-evaluator" if needs_torch else repository
 
     def find_unreachable(self) -> dict[str, str]:
         """Return advice for each address that is missing, or is a loopback address that containers cannot reach."""
@@ -63,7 +64,7 @@ def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mappi
         "IPFS_API_URL": network.ipfs_api_url,
         "IPFS_GATEWAY_URLS": ",".join(network.ipfs_gateway_urls),
         "FORMATS": ",".join(network.network.required_formats),
-        "LARGE": "true" if LARGE_ENGINES.intersection(network.engines) else "",
+        "LARGE": "true" if any(engine.is_large for engine in list_known_engines(network.engines)) else "",
         **(_list_kafka_settings(bus) if bus else {}),
         **overrides,
     }

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
-from zarathustra.formats.architecture import ARCHITECTURE_3, CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
+from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMAT, Architecture
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
@@ -136,7 +136,7 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
 def check_engine_rounding(artefacts: Artefacts) -> str:
     """Return a warning if a legacy engine would round small-valued columns to zero. The artefacts must be valid."""
     architecture = parse_any_architecture(artefacts.architecture)
-    tensors = load(artefacts.data) if artefacts.data and architecture.engine in SUCCESSORS else {}
+    tensors = load(artefacts.data) if artefacts.data and architecture.engine_spec.successor else {}
     tables = (tensors[item.id] for item in architecture.inputs if item.id in tensors and not item.is_integer)
     return next(filter(None, (describe_small_columns(architecture.engine, table) for table in tables)), "")
 
@@ -147,10 +147,10 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
     A project on the CUDA engine must also allow enough tolerance between operators' scores.
     """
     validate_contracts(network, artefacts, terms)
-    engine = parse_any_architecture(artefacts.architecture).engine
-    if engine not in network.engines:
+    engine = parse_any_architecture(artefacts.architecture).engine_spec
+    if engine.name not in network.engines:
         why = f"no operator of this network runs the architecture's engine; available: {', '.join(network.engines)}"
-        raise Invalid(Reason.BAD_TERMS, why, engine=engine)
+        raise Invalid(Reason.BAD_TERMS, why, engine=engine.name)
     if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
         why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"
         raise Invalid(Reason.BAD_TERMS, f"{why}: for a table, run `project init` with --fixed-architecture")
@@ -161,8 +161,8 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
     if find_level(artefacts.evaluator) and (needed := find_opt_in_format(artefacts.evaluator)) not in network.formats:
         why = f"this network's operators have not enabled {needed}: remove the level, and use the earlier format"
         raise Invalid(Reason.BAD_TERMS, why)
-    if engine == CUDA and terms.tolerance < CUDA_TOLERANCE:
-        raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {CUDA}")
+    if engine.needs_gpu and terms.tolerance < CUDA_TOLERANCE:
+        raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {engine.name}")
 
 
 async def validate_deposit(reader: Reader, terms: Terms) -> None:

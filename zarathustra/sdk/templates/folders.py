@@ -14,7 +14,7 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.drafting.baselines.networks import build_random_parameters
-from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
+from zarathustra.formats.architecture import EXACT, FLOAT32, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import ONE, describe_evaluator
@@ -22,7 +22,7 @@ from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.metrics import Task
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
-from zarathustra.legacy.exact_engine.rounding import find_leak
+from zarathustra.legacy.engine_choice import choose_engine
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
@@ -198,16 +198,12 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
 
 
 def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
-    """Return a project's files, changed to use the best scoring engine that the network supports.
-
-    The files are unchanged if the model has causal attention, which the `exact` engine would score incorrectly.
-    """
-    if find_leak(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), b""):
+    """Return a project's files, changed to use the best scoring engine that the network supports."""
+    engine = choose_engine(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), engines)
+    if engine is None:
         return dict(files)
-    engine = next((one for one in (FLOAT32, EXACT) if one in engines), None)
-    engine = engine or next((one for one in engines if one in ENGINES), CPU)
-    terms = files[TERMS] if engine in EXACT_ENGINES else files[TERMS].replace(EXACT_TOLERANCE, b"")
-    return {**files, ARCHITECTURE: _set_engine(files[ARCHITECTURE], engine), TERMS: terms}
+    terms = files[TERMS] if engine.is_bit_exact else files[TERMS].replace(EXACT_TOLERANCE, b"")
+    return {**files, ARCHITECTURE: _set_engine(files[ARCHITECTURE], engine.name), TERMS: terms}
 
 
 def _upgrade_evaluator_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
@@ -223,7 +219,7 @@ def _upgrade_evaluator_format(files: Mapping[str, bytes], formats: Sequence[str]
 
 def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
     """Replace the architecture's legacy scoring engine with its successor, if the network supports the successor."""
-    successor = SUCCESSORS.get(parse_any_architecture(architecture).engine, "")
+    successor = parse_any_architecture(architecture).engine_spec.successor
     return _set_engine(architecture, successor) if successor in engines else architecture
 
 

@@ -37,14 +37,13 @@ from zarathustra.formats.measures import Ceilings, describe_evaluator
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
 from zarathustra.formats.open_architecture import (
     OpenArchitecture,
-    is_open_architecture,
     parse_any_architecture,
-    parse_open_architecture,
 )
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
 from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.report import find_confidence_bound
+from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
@@ -56,9 +55,14 @@ PATIENCE_SECONDS: Final = 2.0  # backoff before an unavailable file is requested
 MAX_DELAY_SECONDS: Final = 18 * 3_600.0  # the first tries come soon, because a new file takes seconds to replicate
 MAX_TOGETHER: Final = 32  # concurrent fetches; an unavailable file takes ten seconds
 FILE_SECONDS: Final = 30.0  # per file; otherwise a slow source could delay the next batch for minutes
-MAX_PREPROCESSING_BYTES: Final = (
-    4 << 20
-)  # with a tokenizer; at the format's own limit, an attacker's files could fill 512 MB
+# Enough for a tokenizer. At the format's own limit, an attacker's files could fill 512 MB.
+MAX_PREPROCESSING_BYTES: Final = 4 << 20
+MAX_SPEC_BYTES: Final[Mapping[SpecFile, int]] = {
+    "architecture": MAX_ARCHITECTURE_BYTES,
+    "evaluator": MAX_EVALUATOR_BYTES,
+    "preprocessing": MAX_PREPROCESSING_BYTES,
+    "metadata": MAX_BYTES,
+}
 
 Find = Callable[[str], Awaitable[object]]
 """Fetch and parse a CID or token address. Raises Invalid for a permanent failure, and Retry for a temporary one."""
@@ -76,6 +80,14 @@ class Failures(NamedTuple):
 
     tries: int = 0
     next_try: float = 0.0
+
+
+async def fetch_spec(artefacts: ArtefactReader, cids: Mapping[SpecFile, str]) -> ProjectSpec:
+    """Download some of a project's files, within the portal's size limits. Raises Retry if one is unavailable."""
+    found = SpecFiles()
+    for name, cid in cids.items():
+        found[name] = await artefacts.fetch(cid, max_bytes=MAX_SPEC_BYTES[name])
+    return ProjectSpec(**found)
 
 
 def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapping[str, Find]:
@@ -151,9 +163,10 @@ def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:
 
     Only projects that accept any architecture have these limits. Returns None if the architecture is fixed.
     """
-    if not is_open_architecture(raw):
+    spec = ProjectSpec(architecture=raw)
+    if not spec.has_open_architecture:
         return None
-    found = parse_open_architecture(raw)
+    found = spec.open_architecture
     return Ceilings(found.max_bytes, found.max_work), found.output_specs[0].scale
 
 

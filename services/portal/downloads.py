@@ -10,6 +10,7 @@ from yarl import URL
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, JSON, build_cache_headers, is_known, respond
+from services.portal.artefacts import fetch_spec
 from services.portal.client_wheel import ClientWheel
 from services.portal.pages.badge import draw_badge
 from services.portal.pages.brief import Briefs
@@ -29,9 +30,9 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
-from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata, restore_terms
+from zarathustra.formats.evaluators.holdout import find_test_set_cid
+from zarathustra.formats.limits import MAX_REPORT_BYTES
+from zarathustra.formats.metadata import MAX_BYTES, Metadata, restore_terms
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
@@ -181,7 +182,7 @@ class Downloads:
         """Return a project's latest metadata file, with the terms that it was published with."""
         published = Metadata(title="")
         with suppress(Invalid, Retry):
-            published = parse_metadata(await self._artefacts.fetch(project.published_metadata_cid, max_bytes=MAX_BYTES))
+            published = (await fetch_spec(self._artefacts, {"metadata": project.published_metadata_cid})).metadata
         return restore_terms(published, await self._artefacts.fetch(project.metadata_cid, max_bytes=MAX_BYTES))
 
     async def _find_file(self, project: Project, name: str) -> str:
@@ -189,12 +190,13 @@ class Downloads:
         attachments = project.data_files.attachments if project.data_files else {}
         cid = FILES[name](project) if name in FILES else attachments.get(name)
         if name == "base.safetensors":
-            architecture = await self._artefacts.fetch(project.terms.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-            cid = find_named_cid(architecture)
+            spec = await fetch_spec(self._artefacts, {"architecture": project.terms.architecture_cid})
+            cid = find_named_cid(spec.get_file("architecture"))
         elif name == "test-set.safetensors" and project.competition and project.competition.test_set_digest:
-            evaluator = await self._artefacts.fetch(project.terms.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-            if find_holdout(evaluator) is not None:
-                cid = find_test_set_cid(evaluator, bytes.fromhex(project.competition.test_set_digest[2:]))
+            spec = await fetch_spec(self._artefacts, {"evaluator": project.terms.evaluator_cid})
+            if spec.is_competition:
+                digest = bytes.fromhex(project.competition.test_set_digest[2:])
+                cid = find_test_set_cid(spec.get_file("evaluator"), digest)
         if cid is None:
             raise Invalid(Reason.NOT_FOUND, "the project has no such file")
         return cid

@@ -1,6 +1,7 @@
 """Tells a browser how to convert a competition's predictions. The portal never receives the predictions themselves."""
 
 import asyncio
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -11,17 +12,14 @@ from aiohttp import web
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import JSON, respond
-from services.portal.artefacts import FILE_SECONDS, MAX_PREPROCESSING_BYTES
+from services.portal.artefacts import FILE_SECONDS, fetch_spec
 from services.portal.projection.database import Database
 from services.portal.projection.reads.queries import find_project
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.data_set import DTYPES
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
-from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
-from zarathustra.formats.open_architecture import MAX_OUTPUT, parse_open_architecture
-from zarathustra.formats.preprocessing import find_prediction_files
+from zarathustra.formats.open_architecture import MAX_OUTPUT
+from zarathustra.formats.spec import ProjectSpec, SpecFile
 from zarathustra.formats.tensor_file import find_shapes, read_tensors
 from zarathustra.kinds.predictions.description import choose_form, describe_columns, list_classes
 from zarathustra.starter_kit.table import INPUT
@@ -67,29 +65,28 @@ class EntryTemplates:
         if not (project.is_predictions and project.about and (preprocessing := project.about.preprocessing_cid)):
             raise Invalid(Reason.NOT_FOUND, "the project takes no files of predictions")
         terms = project.terms
-        cids = terms.architecture_cid, terms.evaluator_cid, preprocessing, project.published_metadata_cid
-        return respond(request, await self._cache.get(cids, partial(self._fetch, *cids)), JSON)
+        cids: Mapping[SpecFile, str] = {
+            "metadata": project.published_metadata_cid,
+            "architecture": terms.architecture_cid,
+            "evaluator": terms.evaluator_cid,
+            "preprocessing": preprocessing,
+        }
+        return respond(request, await self._cache.get(tuple(cids.values()), partial(self._fetch, cids)), JSON)
 
-    async def _fetch(self, architecture: str, evaluator: str, preprocessing: str, metadata: str) -> bytes:
-        fetch = self._artefacts.fetch
+    async def _fetch(self, cids: Mapping[SpecFile, str]) -> bytes:
         with suppress(TimeoutError):
             async with asyncio.timeout(FILE_SECONDS):
-                split = parse_metadata(await fetch(metadata, max_bytes=MAX_BYTES)).leaderboard
-                template = await asyncio.to_thread(
-                    build_template,
-                    await fetch(architecture, max_bytes=MAX_ARCHITECTURE_BYTES),
-                    await fetch(evaluator, max_bytes=MAX_EVALUATOR_BYTES),
-                    await fetch(preprocessing, max_bytes=MAX_PREPROCESSING_BYTES),
-                    await fetch(split.inputs, max_bytes=MAX_INPUT_BYTES) if split else b"",
-                )
-                return msgspec.json.encode(template)
+                spec = await fetch_spec(self._artefacts, cids)
+                split = spec.metadata.leaderboard
+                inputs = await self._artefacts.fetch(split.inputs, max_bytes=MAX_INPUT_BYTES) if split else b""
+                return msgspec.json.encode(await asyncio.to_thread(build_template, spec, inputs))
         raise Retry(Reason.UNAVAILABLE, "the project's files took too long to fetch")
 
 
-def build_template(architecture: bytes, evaluator: bytes, preprocessing: bytes, public_inputs: bytes) -> EntryTemplate:
+def build_template(spec: ProjectSpec, public_inputs: bytes) -> EntryTemplate:
     """Build the template from a competition's published files. Raises Invalid if they do not fit together."""
-    declared, setup = parse_open_architecture(architecture), find_prediction_files(preprocessing)
-    parsed, rows = parse_evaluator(evaluator, declared.engine), declared.inputs[0].num_values
+    declared, setup = spec.open_architecture, spec.prediction_files
+    parsed, rows = spec.evaluator, declared.inputs[0].num_values
     if setup is None or parsed.holdout is None or not rows:
         raise Invalid(Reason.BAD_DATA, "the project takes no files of predictions")
     metric, public_rows = parsed.goals[0].definition, _read_row_numbers(public_inputs) if public_inputs else []

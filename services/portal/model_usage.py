@@ -3,10 +3,9 @@
 from collections.abc import Sequence
 from typing import Final
 
+from services.portal.artefacts import fetch_spec
 from services.portal.schemas import ModelSummary
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.model_file import read_graph
-from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.ops.float32_prices import RECURRENT_OPS
 from zarathustra.formats.tensor_file import MAX_HEADER_BYTES
 from zarathustra.store.cid import parse_cid
@@ -29,7 +28,7 @@ async def fetch_usage(artefacts: ArtefactSource, name: str) -> ModelSummary:
     `name` is "<architecture CID>/<model CID>". Raises Invalid if a file is malformed, and Retry if it is unavailable.
     """
     architecture_cid, _, model_cid = name.partition("/")
-    architecture = parse_open_architecture(await artefacts.fetch(architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES))
+    architecture = (await fetch_spec(artefacts, {"architecture": architecture_cid})).open_architecture
     header, size = await _fetch_header(artefacts, Walk(parse_cid(model_cid), max_bytes=architecture.max_bytes))
     graph = read_graph(architecture, header)
     return ModelSummary(size, architecture.compute_sample_work(graph), find_family([node.op for node in graph.nodes]))

@@ -17,12 +17,10 @@ from services.relayer.policy import decline
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.model_file import measure_work
-from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.work import compute_holdout_work
 
 COMPETITION_SECONDS: Final = 900  # for downloads, and so that a small competition is done early
@@ -91,9 +89,8 @@ class Bookings:
         """
         if not snapshot.has_prize or 0 < snapshot.competition.claims_until <= snapshot.now:
             return 0
-        raw_architecture, raw_evaluator = await self._chain.fetch_definition(snapshot)
-        architecture = parse_any_architecture(raw_architecture)
-        evaluator = parse_evaluator(raw_evaluator, architecture.engine, rounds=BLOCKS)
+        spec = await self._chain.fetch_spec(snapshot)
+        architecture, evaluator = spec.architecture, spec.evaluator
         pair = [architecture, architecture]
         if isinstance(architecture, OpenArchitecture):
             own = model.work if model.is_encrypted else await asyncio.to_thread(measure_work, architecture, content)

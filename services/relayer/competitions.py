@@ -22,9 +22,11 @@ from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Micro, 
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.store.port import ArtefactReader
 
 MAX_CACHED: Final = 256  # anybody can create projects, and ask for them
+MAX_SPECS: Final = 16  # an attacker's files take many times their size in memory once they are parsed
 DOWNLOAD_SECONDS: Final = 300.0  # for a test set and a baseline
 DOCUMENT_SECONDS: Final = 20.0  # an owner can name files that nobody serves
 
@@ -76,6 +78,7 @@ class Competitions:
         self._rpc = rpc
         self._snapshots = BoundedDict[ProjectId, Snapshot](MAX_CACHED)
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
+        self._specs = BoundedDict[tuple[Cid, Cid], ProjectSpec](MAX_SPECS)
 
     def get_last(self, project_id: ProjectId) -> Snapshot | None:
         """Return a competition as it was last read, or None."""
@@ -107,12 +110,16 @@ class Competitions:
         """Return the metadata that a project was created with. The owner's later edits never count here."""
         return parse_metadata(await self.fetch_document(snapshot.params.metadata_cid, MAX_METADATA_BYTES))
 
-    async def fetch_definition(self, snapshot: Snapshot) -> tuple[bytes, bytes]:
-        """Return a project's architecture and evaluator files."""
-        return (
-            await self.fetch_document(snapshot.params.architecture_cid, MAX_ARCHITECTURE_BYTES),
-            await self.fetch_document(snapshot.params.evaluator_cid, MAX_EVALUATOR_BYTES),
-        )
+    async def fetch_spec(self, snapshot: Snapshot) -> ProjectSpec:
+        """Return a project's spec, with the files that scoring needs: the architecture and the evaluator."""
+        cids = architecture, evaluator = snapshot.params.architecture_cid, snapshot.params.evaluator_cid
+        spec = self._specs.get(cids)
+        if spec is None:
+            spec = self._specs[cids] = ProjectSpec(
+                architecture=await self.fetch_document(architecture, MAX_ARCHITECTURE_BYTES),
+                evaluator=await self.fetch_document(evaluator, MAX_EVALUATOR_BYTES),
+            )
+        return spec
 
     async def fetch_document(self, cid: Cid, max_bytes: int) -> bytes:
         """Download a small file of a project, once."""

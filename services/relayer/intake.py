@@ -20,12 +20,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import EcdsaSignature
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
 from zarathustra.formats.model_file import validate_submission
-from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.release_key import OVERHEAD_BYTES
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.messages import ClaimRequest, EncryptedRequest, require_signer
 from zarathustra.relaying.responses import Entry
 from zarathustra.runtime.rate_limits.per_client import name_site
@@ -140,7 +139,7 @@ class Intake:
 
     async def _admit(self, snapshot: Snapshot, model: Model) -> AnyArchitecture:
         """Return the project's architecture. Raises Invalid unless the relayer can see this entry through."""
-        architecture = require_exact(*await self._chain.fetch_definition(snapshot))
+        architecture = require_exact(await self._chain.fetch_spec(snapshot))
         if any(claim.bond and model.is_entry_of(claim) for claim in self._context.list_own_claims(snapshot).values()):
             return architecture  # the relayer has lost its disk, and needs the model for the reveal
         if snapshot.phase not in ACCEPTING:
@@ -238,16 +237,15 @@ class Intake:
         return describe_model(snapshot, self._models.find(*model.key) or model, self._context.wallet.address)
 
 
-def require_exact(architecture: bytes, evaluator: bytes) -> AnyArchitecture:
-    """Parse a project's architecture. Raises Invalid(RELAYER_DECLINED) unless all machines compute the same scores.
+def require_exact(spec: ProjectSpec) -> AnyArchitecture:
+    """Return a project's architecture. Raises Invalid(RELAYER_DECLINED) unless all machines compute the same scores.
 
     The contract cannot check this. With an owner's code or a floating-point engine, a true claim could lose its bond.
     """
     try:
-        parsed = parse_any_architecture(architecture)
-        if find_holdout(evaluator) is not None:
-            parse_evaluator(evaluator, parsed.engine, rounds=BLOCKS)  # rejects engines that are not bit-exact
-            return parsed
+        architecture = spec.architecture
+        if spec.is_competition and spec.evaluator.holdout:  # parsing it rejects engines that are not bit-exact
+            return architecture
     except Invalid as error:
         raise decline(f"the relayer cannot score this competition exactly: {error.message}") from error
     raise decline("the relayer cannot score this competition exactly: its evaluator has no hidden test set")

@@ -21,7 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.relaying.messages import PredictionsRequest, require_signer
 from zarathustra.relaying.precision import estimate_step, is_plausible
-from zarathustra.relaying.public_split import PublicSplit, load_public_split
+from zarathustra.relaying.public_split import PublicSplit, build_public_split
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import Baseline, Board, BoardRow, Placement
 from zarathustra.relaying.shuffled import looks_shuffled
@@ -59,7 +59,7 @@ class Leaderboards:
         declared = (await chain.fetch_published_metadata(snapshot)).leaderboard
         if declared is None:
             raise Invalid(Reason.NOT_FOUND, "the project was published without a public leaderboard")
-        definition = await chain.fetch_definition(snapshot)
+        spec = await chain.fetch_spec(snapshot)
         async with receive(MAX_DATA_BYTES) as labels:
             if await asyncio.to_thread(compute_cid, labels) != declared.labels:
                 raise Invalid(Reason.CID_MISMATCH, f"the file is not the project's labels, {declared.labels}")
@@ -68,7 +68,7 @@ class Leaderboards:
                 self._database.write("INSERT OR IGNORE INTO baselines VALUES (?, ?, ?)", *values)
             if self.count_rows(project_id):
                 return
-            await asyncio.to_thread(load_public_split, *definition, labels, declared.rows)
+            await asyncio.to_thread(build_public_split, spec, labels, declared.rows)
             self._database.validate_room(project_id, len(labels), is_claim=False)
             with self._database.transaction():
                 self._database.track(project_id)
@@ -146,9 +146,9 @@ class Leaderboards:
         project_id = snapshot.project_id
         split = self._splits.get(project_id)
         if split is None:
-            rows, definition = self._require_rows(project_id), await self._context.chain.fetch_definition(snapshot)
+            rows, spec = self._require_rows(project_id), await self._context.chain.fetch_spec(snapshot)
             labels = self._database.read_file(project_id, LABELS)
-            split = self._splits[project_id] = await asyncio.to_thread(load_public_split, *definition, labels, rows)
+            split = self._splits[project_id] = await asyncio.to_thread(build_public_split, spec, labels, rows)
         return split
 
     def _validate_limits(self, project_id: ProjectId, account: Address, size: int) -> None:

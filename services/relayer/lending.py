@@ -84,10 +84,10 @@ class Lender:
         plan = plan_claim(situation)
         for model in candidates:
             if plan is None or model is not plan.model:
-                self._models.set_obstacle(model, "")
+                self._models.set_delay_reason(model, "")
             elif not plan.is_due:
                 shortage = SHORT_OF_GAS if situation.is_short_of_gas and own and not model.is_early else ""
-                self._models.set_obstacle(model, limit if plan.lacks_bond else shortage)
+                self._models.set_delay_reason(model, limit if plan.lacks_bond else shortage)
         if plan is None or not plan.is_due:
             return None
         if not plan.moved:
@@ -107,13 +107,13 @@ class Lender:
             await self._send(snapshot, plan)
         except Retry as error:
             if error.reason is not Reason.RPC_TIMEOUT:  # otherwise the claim may be pending
-                self._models.set_obstacle(model, f"the relayer cannot send the claim for now: {error.reason.short}")
+                self._models.set_delay_reason(model, f"the relayer cannot send the claim for now: {error.reason.short}")
             raise
         except Invalid as error:
             if (cause := error.details.get("error")) in OUTDATED:
                 raise
             if not (error.details.get("was_sent") or error.reason is Reason.GAS_CAP or cause in AUTHORS_FAULTS):
-                self._models.set_obstacle(model, "the bond cannot be paid for now; its token may be paused")
+                self._models.set_delay_reason(model, "the bond cannot be paid for now; its token may be paused")
                 await self._context.send_if_due(snapshot, "prolong")
                 raise
             self._models.postpone(snapshot, model, "the contract rejected the claim, or it needs too much gas")

@@ -74,9 +74,10 @@ class Models:
         statement = f"UPDATE models SET {columns} WHERE (project, account, commitment, file) = (?, ?, ?, ?)"  # noqa: S608
         self._database.write(statement, *changes.values(), *model.key, model.file)
 
-    def set_obstacle(self, model: Model, obstacle: str) -> None:
-        if obstacle != model.obstacle:
-            self.update(model, obstacle=obstacle)
+    def set_delay_reason(self, model: Model, reason: str) -> None:
+        """Record why an entry cannot be scored or claimed for now, which its author sees. An empty reason clears it."""
+        if reason != model.obstacle:
+            self.update(model, obstacle=reason)
 
     def postpone(self, snapshot: Snapshot, model: Model, obstacle: str) -> None:
         """Record a failed attempt to score or claim a model, and let the others go first for a while."""

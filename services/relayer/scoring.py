@@ -152,7 +152,7 @@ class Scorer:
             self._models.discard(model, problem=error.message)
         except Retry as error:
             if error.reason not in POSTPONING:
-                self._models.set_obstacle(model, f"the relayer cannot score it for now: {error.reason.short}")
+                self._models.set_delay_reason(model, f"the relayer cannot score it for now: {error.reason.short}")
                 raise
             self._models.postpone(await self._context.chain.fetch(model.project), model, error.message)
         else:
@@ -220,7 +220,8 @@ class Scorer:
         return loaded
 
     async def _download(self, snapshot: Snapshot) -> EvaluateRequest:
-        architecture, evaluator = await self._context.chain.fetch_definition(snapshot)
+        spec = await self._context.chain.fetch_spec(snapshot)
+        architecture, evaluator = spec.get_file("architecture"), spec.get_file("evaluator")
         fetch, params, base_cid = self._context.chain.artefacts.fetch, snapshot.params, find_named_cid(architecture)
         return EvaluateRequest(
             input_hash=ZERO32,

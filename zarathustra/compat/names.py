@@ -140,6 +140,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.operator.service.build_duty_jobs": "zarathustra.operator.service.build_task_jobs",
     "zarathustra.operator.service.build_duty_loop": "zarathustra.operator.service.build_task_loop",
     "zarathustra.operator.status.membership.tell_seat": "zarathustra.operator.status.membership.log_membership",
+    "zarathustra.relaying.public_split.load_public_split": "zarathustra.compat.project_bytes.load_public_split",
     "zarathustra.runtime.concurrency.do_together": "zarathustra.runtime.concurrency.run_concurrently",
     "zarathustra.runtime.consumer_loop.bounds.MapLoopSettings": (
         "zarathustra.runtime.consumer_loop.bounds.ConsumerLoopSettings"

@@ -18,9 +18,9 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.data_set import DTYPES
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
-from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.tensor_file import read_tensors
 from zarathustra.formats.work import scale_losses
 from zarathustra.relaying.responses import Baseline
@@ -87,10 +87,9 @@ class PublicSplit:
         return values.astype(np.float64)
 
 
-def load_public_split(architecture: bytes, evaluator: bytes, labels: bytes, rows: int) -> PublicSplit:
+def build_public_split(spec: ProjectSpec, labels: bytes, rows: int) -> PublicSplit:
     """Load a labels file of `rows` rows with its project's metric. Raises Invalid if they cannot make a leaderboard."""
-    network = parse_any_architecture(architecture)
-    parsed = parse_evaluator(evaluator, network.engine, rounds=BLOCKS)
+    network, parsed = spec.architecture, spec.evaluator
     if isinstance(network, OpenArchitecture):
         parsed = scale_losses(network, parsed)
     goal, columns = parsed.goals[0], prod(network.output_shapes[0])

@@ -12,12 +12,13 @@ from tests.kit.scoring.artefacts import SQUARE
 from tests.kit.scoring.holdout import build_rows, holdout_evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Micro
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.relaying.public_split import (
     PublicSplit,
+    build_public_split,
     choose_step,
     encode_predictions,
-    load_public_split,
     round_score,
 )
 
@@ -28,7 +29,8 @@ OUTPUTS = (ROWS["x"] * ROWS["x"] - 1).astype(np.float64)
 
 def load(metric: str = "rmse", rows=ROWS, architecture: bytes = SQUARE, **changes: object) -> PublicSplit:
     labels = save({name: values for name, values in rows.items() if name != "x"})
-    return load_public_split(architecture, holdout_evaluator(metric, **changes), labels, len(rows["y"]))
+    spec = ProjectSpec(architecture=architecture, evaluator=holdout_evaluator(metric, **changes))
+    return build_public_split(spec, labels, len(rows["y"]))
 
 
 @pytest.mark.parametrize(

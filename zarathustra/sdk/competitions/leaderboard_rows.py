@@ -15,15 +15,14 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ProjectId
 from zarathustra.files.arrays import decode_arrays, encode_data_set
 from zarathustra.formats.evaluators.data_set import load_data
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import LeaderboardSplit
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import Array
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.public_split import encode_predictions, load_public_split
+from zarathustra.relaying.public_split import build_public_split, encode_predictions
 from zarathustra.relaying.responses import Baseline, Placement
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.accounts.profiles import find_folder
@@ -32,7 +31,7 @@ from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers, sign_in, try_relayers
 from zarathustra.sdk.network.storing import store_named_files
-from zarathustra.sdk.projects.download import fetch_referenced_file
+from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.listing import load_metadata
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.store.cid import parse_cid
@@ -43,13 +42,6 @@ async def fetch_split(reader: Reader, project_id: ProjectId) -> LeaderboardSplit
     """Return the leaderboard split that a project was published with, if any. Later metadata cannot change it."""
     params = (await reader.market.fetch_project(project_id)).params
     return (await load_metadata(reader, params.metadata_cid)).leaderboard
-
-
-async def fetch_scoring_files(reader: Reader, project_id: ProjectId) -> tuple[bytes, bytes]:
-    """Download a project's architecture and evaluator."""
-    params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
-    architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    return architecture, await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
 
 
 def save_labels_copy(labels: bytes) -> Path:
@@ -92,8 +84,10 @@ async def start_leaderboard(
 async def score_baseline(reader: Reader, project_id: ProjectId, split: LeaderboardSplit, labels: bytes) -> Baseline:
     """Score the owner's baseline on the public rows, exactly as a relayer scores an entrant's predictions."""
     cid = (await reader.market.fetch_project(project_id)).params.parameters_cid
-    file = await _predict(reader, project_id, split, await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES))
-    return load_public_split(*await fetch_scoring_files(reader, project_id), labels, split.rows).score_baseline(file)
+    model = await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+    spec = await fetch_spec(reader, project_id, "architecture", "evaluator")
+    file = await _predict(reader, spec, split, model)
+    return build_public_split(spec, labels, split.rows).score_baseline(file)
 
 
 async def publish_labels(client: Client, project_id: ProjectId) -> None:
@@ -150,26 +144,22 @@ async def post_predictions(client: Client, project_id: ProjectId, model: bytes) 
     if (split := await fetch_split(reader, project_id)) is None:
         return None, ZERO32
     relayer = await find_leaderboard_host(reader.network, project_id)
-    file = await _predict(reader, project_id, split, model)
+    file = await _predict(reader, await fetch_spec(reader, project_id, "architecture", "evaluator"), split, model)
     return await (await sign_in(client, relayer)).put_predictions(project_id, file), keccak(file)
 
 
-async def _predict(reader: Reader, project_id: ProjectId, split: LeaderboardSplit, model: bytes) -> bytes:
-    architecture, evaluator = await fetch_scoring_files(reader, project_id)
-    base = await fetch_referenced_file(reader, architecture)
+async def _predict(reader: Reader, spec: ProjectSpec, split: LeaderboardSplit, model: bytes) -> bytes:
+    base = await fetch_referenced_file(reader, spec.get_file("architecture"))
     inputs = await reader.artefacts.fetch(split.inputs, max_bytes=MAX_DATA_BYTES)
-    return await asyncio.to_thread(predict_rows, architecture, evaluator, model, inputs, rows=split.rows, base=base)
+    return await asyncio.to_thread(predict_rows, spec, model, inputs, rows=split.rows, base=base)
 
 
-def predict_rows(
-    architecture: bytes, evaluator: bytes, model: bytes, inputs: bytes, *, rows: int, base: bytes = b""
-) -> bytes:
+def predict_rows(spec: ProjectSpec, model: bytes, inputs: bytes, *, rows: int, base: bytes = b"") -> bytes:
     """Run a model on the leaderboard's inputs with the operators' engine, and return the file of predictions.
 
     Raises Invalid if the inputs, which come from the owner, do not fit the project.
     """
-    declared = parse_any_architecture(architecture)
-    parsed = parse_evaluator(evaluator, declared.engine, rounds=BLOCKS)
+    declared, parsed = spec.architecture, spec.evaluator
     if parsed.data is None or parsed.holdout is None or parsed.data.is_stream or not rows >= BLOCKS:
         raise Invalid(Reason.BAD_DATA, "the project's leaderboard does not fit its evaluator")
     if rows > parsed.holdout.rows:  # an owner could otherwise have entrants predict a whole data set for free

@@ -17,13 +17,14 @@ from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.precision import estimate_step
-from zarathustra.relaying.public_split import load_public_split
+from zarathustra.relaying.public_split import build_public_split
 from zarathustra.relaying.ranking import Result, rank_results
 from zarathustra.relaying.responses import Baseline, Board, BoardRow, Evidence, Placement, Ranking, RankingRow
-from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_scoring_files, fetch_split, score_baseline
+from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_split, score_baseline
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
+from zarathustra.sdk.projects.download import fetch_spec
 
 SHOWN_ROWS: Final = 20
 WIDTH: Final = 80
@@ -216,7 +217,8 @@ async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board
         raise Invalid(Reason.WRONG_PHASE, "the leaderboard's labels are secret until the test set is released")
     relayer = await find_leaderboard_host(reader.network, project_id)
     labels = await fetch_labels(reader, project_id, split)
-    public = load_public_split(*await fetch_scoring_files(reader, project_id), labels, split.rows)
+    spec = await fetch_spec(reader, project_id, "architecture", "evaluator")
+    public = build_public_split(spec, labels, split.rows)
     recomputed = await relayer.recompute_board(project_id, board, public)
     if recomputed != board:
         wrong = [format_address(row.account) for row in board.rows if row not in recomputed.rows]

@@ -11,12 +11,12 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.download import fetch_referenced_file
+from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.submissions.contributor import read_saved_parameters
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -117,12 +117,7 @@ async def _fetch_baseline(reader: Reader, project_id: ProjectId) -> Artefacts:
 
     The training data is skipped because it may be large, and the metadata because it may be unavailable.
     """
-    params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
-    architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    return Artefacts(
-        architecture=architecture,
-        parameters=await fetch(params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES),
-        evaluator=await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES),
-        metadata=b"",
-        base=await fetch_referenced_file(reader, architecture),
-    )
+    project = await reader.market.fetch_project(project_id)
+    spec = await fetch_spec(reader, project_id, "architecture", "evaluator", project=project)
+    baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+    return Artefacts.from_spec(spec, baseline, base=await fetch_referenced_file(reader, spec.get_file("architecture")))

@@ -19,7 +19,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.measures import Measure, describe_test_data
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.relaying.public_split import load_public_split
+from zarathustra.relaying.public_split import build_public_split
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.hosting import (
@@ -221,7 +221,7 @@ def _load_labels(artefacts: Artefacts, *test_sets: Path) -> bytes:
     paths = [locate_leaderboard_labels(one) for one in test_sets]
     for path in filter(Path.exists, paths):
         if compute_cid(labels := read_file(path, max_bytes=MAX_DATA_BYTES)) == split.labels:
-            load_public_split(artefacts.architecture, artefacts.evaluator, labels, split.rows)
+            build_public_split(artefacts.spec, labels, split.rows)
             return labels
     fix = 'put them beside the test set, or remove "leaderboard" from metadata.json'
     raise Invalid(Reason.UNREADABLE, f"the leaderboard's labels are missing or were changed: {fix}", path=paths[0])

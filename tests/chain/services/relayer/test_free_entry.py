@@ -28,7 +28,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro
-from zarathustra.relaying.public_split import encode_predictions, load_public_split
+from zarathustra.relaying.public_split import build_public_split, encode_predictions
 from zarathustra.relaying.responses import EntryState, Evidence, WithdrawalState
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.notifications.webhook import parse_secret, sign
@@ -106,11 +106,8 @@ async def test_entrant_who_never_returns_wins_after_a_false_claim_falls(contest)
         await running.work()
         database = running.relayer.context.database
         assert not database.read("SELECT name FROM files WHERE name GLOB 'models/*'")
-        board, definition = (
-            await client.fetch_board(project_id),
-            (BOARD_ARTEFACTS.architecture, BOARD_ARTEFACTS.evaluator),
-        )
-        split = load_public_split(*definition, await client.fetch_labels(project_id), board.split_rows)
+        board = await client.fetch_board(project_id)
+        split = build_public_split(BOARD_ARTEFACTS.spec, await client.fetch_labels(project_id), board.split_rows)
         assert await client.recompute_board(project_id, board, split) == board
         forged = replace(board, rows=(replace(board.rows[0], score=Micro(0)), *board.rows[1:]))
         assert await client.recompute_board(project_id, forged, split) == board

@@ -143,9 +143,9 @@ class Comparison:
     def __init__(self, kind: str, folder: Path) -> None:
         metric, labels, predictions = KINDS[kind]
         draft = build(folder, make_solution(ROWS, **labels), metric=metric)
-        self.files = draft.artefacts.architecture, draft.artefacts.evaluator, draft.artefacts.preprocessing
+        self.spec = draft.artefacts.spec
         self.table, self.template = make_solution(ROWS, **predictions), get_template(draft)
-        self.served = build_template(*self.files, PUBLIC_INPUTS)
+        self.served = build_template(self.spec, PUBLIC_INPUTS)
         self.sample = draft.artefacts.attachments["sample_submission.csv"].decode()
         self.short = replace(self.template, ids=self.template.ids[:SHORT], rows=SHORT - 2)
 
@@ -164,7 +164,7 @@ def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> N
     )
     model = bytes.fromhex(convert(file, both.template, tmp_path)["model"])
     assert bytes.fromhex(whole["model"]) == model
-    assert bytes.fromhex(whole["public"]) == predict_rows(*both.files[:2], model, PUBLIC_INPUTS, rows=64)
+    assert bytes.fromhex(whole["public"]) == predict_rows(both.spec, model, PUBLIC_INPUTS, rows=64)
     for variant, result in zip(variants, results, strict=True):
         assert summarize(result) == summarize(convert(variant, both.short, tmp_path)), variant
 
@@ -180,10 +180,10 @@ def test_browser_names_the_command_line_for_formats_that_only_it_reads(tmp_path:
 
 
 def test_leaderboard_with_too_many_or_unknown_rows_is_rejected(tmp_path: Path) -> None:
-    files = Comparison("number", tmp_path).files
+    spec = Comparison("number", tmp_path).spec
     for rows in (np.zeros((ROWS + 1, 1), np.int64), np.array([[ROWS]]), np.array([[-1]])):
         with pytest.raises(Invalid, match="does not fit its test set"):
-            build_template(*files, save({"x": rows}))
+            build_template(spec, save({"x": rows}))
 
 
 def test_browser_has_the_same_secrets_salts_codes_and_ciphertexts() -> None:

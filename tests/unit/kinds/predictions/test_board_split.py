@@ -8,7 +8,7 @@ from safetensors.numpy import load
 from tests.kit.prediction_files import build, get_template, write_data
 from zarathustra.core.errors import Invalid
 from zarathustra.kinds.predictions import competition as prediction_files
-from zarathustra.relaying.public_split import load_public_split
+from zarathustra.relaying.public_split import build_public_split
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 
 RANDOM = np.random.default_rng(0)
@@ -42,7 +42,7 @@ async def test_no_group_is_in_both_sets(tmp_path, public, secret):
 
     assert not set(board["shop"]) & set(hidden["shop"])
     assert (len(board) + len(hidden), list_advice(draft)) == (2_400, [])
-    labels = load_public_split(files.architecture, files.evaluator, draft.leaderboard_labels, len(board)).targets
+    labels = build_public_split(files.spec, draft.leaderboard_labels, len(board)).targets
     np.testing.assert_allclose(labels.ravel(), board["y"], atol=1e-6)
     assert (await score_as_operators(files, files.data, []))[0].code.name == "VALID"
 

@@ -15,7 +15,7 @@ from zarathustra.datasets.splits import MAX_HIDDEN_ROWS, Split
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import split_rows
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.relaying.public_split import load_public_split
+from zarathustra.relaying.public_split import build_public_split
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.store.unixfs import compute_cid
@@ -96,6 +96,6 @@ def test_baseline_predicts_the_leaderboard_rows_far_better_than_chance(kind: str
     data = tmp_path / "images.npz" if kind == "images" else pd.DataFrame({"a": pixels[:, 0, 0], "y": classes})
     draft = create(tmp_path, data, prize="1 ETH", metric="accuracy", has_classes=True, is_fixed=True).draft
     files = draft.artefacts
-    predictions = predict_rows(files.architecture, files.evaluator, files.parameters, files.leaderboard, rows=200)
-    public = load_public_split(files.architecture, files.evaluator, draft.leaderboard_labels, 200)
+    predictions = predict_rows(files.spec, files.parameters, files.leaderboard, rows=200)
+    public = build_public_split(files.spec, draft.leaderboard_labels, 200)
     assert public.score(predictions) > 700_000

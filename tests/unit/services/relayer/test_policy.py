@@ -23,6 +23,7 @@ from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.messages import QuoteRequest
 from zarathustra.relaying.responses import WithdrawalState
 
@@ -105,9 +106,9 @@ def test_paid_quote_covers_its_registrations_at_the_quoted_gas_price(gas_price):
     ids=["code", "random inputs", "inexact engine"],
 )
 def test_competition_whose_scores_can_differ_gets_no_bond(architecture, evaluator):
-    require_exact(SQUARE, holdout_evaluator())
+    require_exact(ProjectSpec(architecture=SQUARE, evaluator=holdout_evaluator()))
     with pytest.raises(Invalid, match="cannot score this competition exactly"):
-        require_exact(architecture, evaluator)
+        require_exact(ProjectSpec(architecture=architecture, evaluator=evaluator))
 
 
 def test_transfer_that_keeps_costing_gas_waits_for_days():

@@ -31,6 +31,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, Cid, Micro
 from zarathustra.core.unknown_keys import find_intended_key
+from zarathustra.formats.named_file import CID
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
 FORMAT: Final = "metadata/1"
@@ -53,7 +54,6 @@ DROP_BOX_SCHEMES: Final = WEB_SCHEMES  # contributors' tools upload weights to t
 # A scheme, a host and a path, in ASCII without spaces, control characters, or anything that ends a URL in HTML or a
 # shell.
 _ADDRESS: Final = re.compile(r"""([a-z]+)://[A-Za-z0-9\[][^\x00-\x20"'<>\\^`{|}\x7f-\U0010ffff]*""")
-CID: Final = re.compile("b[a-z2-7]{58}")  # version 1 with sha2-256, as `compute_cid` writes it
 # Control characters, which terminals interpret, and lone surrogates, which cannot be printed.
 _UNPRINTABLE: Final = ("Cc", "Cs")
 # Bidirectional text controls. After a title with one of these, a table could show a reward of 0.1 as 1.0.

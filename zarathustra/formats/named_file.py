@@ -8,10 +8,11 @@ from zarathustra.core.types import Cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
 
+CID = re.compile("b[a-z2-7]{58}")  # version 1 with sha2-256, as `compute_cid` writes it
 # The line that names a Python evaluator's data set. Services that hold keys look for it, and must not parse the code.
 _DATA_LINE = re.compile(rb"""^DATA = ["']([0-9A-Za-z]{1,64})["']""", re.MULTILINE)
 # A JSON string that is a CID in one of the two forms that tools print, with or without the scheme.
-_LINK = re.compile(rb'"(?:ipfs://)?(b[a-z2-7]{58}|Qm[1-9A-HJ-NP-Za-km-z]{44})"')
+_LINK = re.compile(rb'"(?:ipfs://)?(%b|Qm[1-9A-HJ-NP-Za-km-z]{44})"' % CID.pattern.encode())
 
 
 def iter_linked_cids(content: bytes) -> Iterator[Cid]:

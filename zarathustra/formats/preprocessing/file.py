@@ -61,7 +61,8 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
-from zarathustra.formats.metadata import CID, MAX_ITEMS, clean_text, expect_address
+from zarathustra.formats.metadata import MAX_ITEMS, clean_text, expect_address
+from zarathustra.formats.named_file import CID
 from zarathustra.formats.preprocessing.dates import locate_dates
 from zarathustra.formats.preprocessing.encoding import is_unscaled, list_case_sensitive, list_labels, normalize_category
 from zarathustra.formats.preprocessing.schema import (

@@ -21,7 +21,7 @@ from zarathustra.scoring.float32.native import NO_BORDERS, Ending, NativeKernels
 from zarathustra.scoring.float32.ops import EPSILON, Layer, read_windows, split_padding, to_image
 from zarathustra.scoring.float32.planner import Planner, choose_order
 from zarathustra.scoring.float32.reference import LANES, Array, compute_attention_scale, flush
-from zarathustra.scoring.float32.trees import build_walk, compile_scan
+from zarathustra.scoring.float32.trees import Scan, build_forest
 from zarathustra.scoring.float32.values import Order, Step, Value, move_last, plain
 
 ZERO: Final = np.zeros((), np.float32)
@@ -239,12 +239,11 @@ def _plan_rows(planner: Planner, x: Value, axis: int, kernel: str, *options: obj
 
 
 def plan_trees(planner: Planner, layer: Layer, x: Value) -> Value:
-    forest, kernels = read_forest(layer.arguments, layer.tensors), planner.kernels
+    run = build_forest(planner.kernels, read_forest(layer.arguments, layer.tensors))
     values = planner.arrange(x, plain(1)), Value.create(layer.shape)
-    if scan := compile_scan(kernels, forest):
-        return planner.add(Step(values, lambda *arrays: [scan.bind(kernels, *arrays)], lambda _: scan.workspace))
-    walk = build_walk(kernels, forest)
-    return planner.add(Step(values, lambda x, y: [lambda: np.copyto(y, walk(x))]))
+    if isinstance(run, Scan):
+        return planner.add(Step(values, lambda *arrays: [run.bind(*arrays)], lambda _: run.workspace))
+    return planner.add(Step(values, lambda x, y: [lambda: np.copyto(y, run(x))]))
 
 
 def plan_mean_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:

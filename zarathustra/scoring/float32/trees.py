@@ -48,6 +48,7 @@ Positions = NDArray[np.int64]
 class Scan:
     """A compiled forest. `columns` has a row for each C struct `Column`."""
 
+    kernels: NativeKernels
     features: int
     groups: int
     width: int
@@ -68,22 +69,25 @@ class Scan:
         """The floats that hold a block's keys and float64 sums."""
         return BLOCK * (len(self.columns) + 2 * self.groups * self.stride)
 
-    def bind(self, kernels: NativeKernels, x: Array, y: Array, workspace: Array) -> Call:
+    def __call__(self, rows: Array) -> Array:
+        if rows.shape[1:] != (self.features,):
+            raise ValueError("the rows do not have the forest's number of features")
+        x, y = np.require(rows, np.float32, ["C", "A"]), np.empty((len(rows), self.groups * self.width), np.float32)
+        self.bind(x, y, allocate_aligned(self.workspace))()
+        return y
+
+    def bind(self, x: Array, y: Array, workspace: Array) -> Call:
         """Prepare the kernel's call for contiguous rows."""
         counts = (self.features, len(self.columns), len(self.trees))
         sizes = to_sizes(*counts, self.is_oblivious, self.groups, self.width, self.stride)
         tables = (self.columns, self.trees, self.splits, self.tables, self.members, self.values)
-        return kernels.bind("scan_trees", x, len(x), sizes, *tables, workspace, workspace[BLOCK * counts[1] :], y)
+        return self.kernels.bind("scan_trees", x, len(x), sizes, *tables, workspace, workspace[BLOCK * counts[1] :], y)
 
 
 def build_forest(kernels: Kernels, forest: Forest) -> Callable[[Array], Array]:
     """Return the fastest function that computes `kernels.sum_trees` of the forest, whose values it flushes."""
     if isinstance(kernels, NativeKernels) and (scan := compile_scan(kernels, forest)):
-        return partial(_run_scan, kernels, scan)
-    return build_walk(kernels, forest)
-
-
-def build_walk(kernels: Kernels, forest: Forest) -> Callable[[Array], Array]:
+        return scan
     return partial(kernels.sum_trees, replace(forest, values=kernels.activate("Identity", forest.values)))
 
 
@@ -115,7 +119,9 @@ def compile_scan(kernels: NativeKernels, forest: Forest) -> Scan | None:
     width, values = forest.values.shape[1], np.append(forest.values, np.zeros(LANES, np.float32))
     kernels.bind("activate", list(ACTIVATIONS).index("Identity"), values, values.size, values)()
     groups, is_oblivious = forest.outputs // width, levels is not None
-    scan = Scan(forest.features, groups, width, is_oblivious, columns, trees, splits, tables, forest.members, values)
+    scan = Scan(
+        kernels, forest.features, groups, width, is_oblivious, columns, trees, splits, tables, forest.members, values
+    )
     priced = WALKED_ELEMENTS + BLOCK * forest.features + len(forest.sets)
     return scan if scan.workspace <= min(priced, MAX_WORKSPACE) else None
 
@@ -193,11 +199,3 @@ def _find_oblivious_levels(splits: Structs, depths: Indices) -> Indices | None:
     firsts = np.cumsum(sizes, dtype=np.int32) - sizes
     tests = (splits[name] for name in ("column", "mask", "threshold"))
     return firsts if all(np.array_equal(np.repeat(field[firsts], sizes), field) for field in tests) else None
-
-
-def _run_scan(kernels: NativeKernels, scan: Scan, rows: Array) -> Array:
-    if rows.shape[1:] != (scan.features,):
-        raise ValueError("the rows do not have the forest's number of features")
-    x, y = np.require(rows, np.float32, ["C", "A"]), np.empty((len(rows), scan.groups * scan.width), np.float32)
-    scan.bind(kernels, x, y, allocate_aligned(scan.workspace))()
-    return y

@@ -14,7 +14,7 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.ops.windows import list_windows
 from zarathustra.formats.parameters import Tensors
-from zarathustra.legacy.exact_engine.ops import compute_rotary_tables
+from zarathustra.scoring.float32.ops import compute_rotation_tables
 from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
 
@@ -187,8 +187,8 @@ def _export_attention(graph: GraphBuilder, layer: Layer) -> str:
 
 def _export_rotary(graph: GraphBuilder, layer: Layer) -> str:
     (length, width), size = layer.shape, layer.arguments["size"]
-    turns = compute_rotary_tables(np, length, size, layer.arguments["base"], np.empty(0))
-    cosines, sines = (one.T.astype(np.float32)[:, :, None] for one in turns)  # length × 1 × 1 × pairs
+    tables = compute_rotation_tables(length, size=size, base=layer.arguments["base"])
+    cosines, sines = (one[:, None, None] for one in tables)  # length × 1 × 1 × pairs
     halves = graph.add("Reshape", layer.x, [SAME, length, width // size, 2, size // 2])
     swapped = graph.add("Mul", graph.add("Gather", halves, [1, 0], axis=3), np.concatenate([-sines, sines], axis=2))
     return _reshape_output(graph, graph.add("Add", graph.add("Mul", halves, cosines), swapped), layer)

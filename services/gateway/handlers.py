@@ -1,4 +1,4 @@
-"""The upload service's HTTP routes.
+"""The gateway's HTTP routes for uploads to a project.
 
     GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that size would be accepted now
     POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
@@ -67,7 +67,7 @@ FetchProject = Callable[[ProjectId], Awaitable[Project]]
 
 @dataclass(frozen=True)
 class Quotas:
-    """The upload service's rate limits: requests and bytes per IP address, and stored bytes per project."""
+    """The rate limits for uploads: requests and bytes per IP address, and stored bytes per project."""
 
     requests: RateLimiter
     address_bytes: RateLimiter
@@ -98,8 +98,8 @@ class OwnStore:
     denylist: DenylistFile = field(default_factory=DenylistFile)
 
 
-class UploadService:
-    """The upload service's request handlers. It serves the projects of `owners`, or all projects if that is empty."""
+class UploadHandlers:
+    """The request handlers for uploads. They serve the projects of `owners`, or all projects if that is empty."""
 
     def __init__(
         self,

@@ -12,7 +12,7 @@ from services.gateway.files.private import OwnFiles
 from services.gateway.files.public import PublicFiles
 from services.gateway.files.uploads import FileUploads
 from services.gateway.files.wiring import open_replicator
-from services.gateway.handlers import OwnStore, Quotas, UploadService, build_middleware
+from services.gateway.handlers import OwnStore, Quotas, UploadHandlers, build_middleware
 from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
 from services.gateway.waking import build_waking_middleware
@@ -23,7 +23,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.reasons import Reason
-from zarathustra.legacy.upload_service.pinning import NoSource, Pinner
+from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop
@@ -33,7 +33,7 @@ from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.runtime.stopping import cancel_on_stop
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
-from zarathustra.store.writer import Writer
+from zarathustra.store.writer import NoSource, Writer
 
 HOUR: Final = 3_600.0
 
@@ -72,7 +72,7 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients) ->
         open_replicator(settings, runtime, rpc, deployment, exchange.peers, writer) as (replicator, catalog),
     ):
         own, quotas = OwnFiles(replicator), build_quotas(settings)
-        uploads = UploadService(
+        uploads = UploadHandlers(
             catalog.fetch_project,
             own,
             writer,
@@ -106,7 +106,7 @@ async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clie
     rpc, deployment, artefacts, writer = clients.rpc, clients.deployment, clients.artefacts, clients.writer
     market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
     quotas = build_quotas(settings)
-    uploads = UploadService(
+    uploads = UploadHandlers(
         market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=settings.owners
     )
     fetch_head = ChainTaskReader(rpc, deployment).fetch_block_number

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from services.gateway.competitions import Competitions
-from services.gateway.handlers import Quotas, UploadService, build_middleware
+from services.gateway.handlers import Quotas, UploadHandlers, build_middleware
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -31,7 +31,7 @@ async def serve_drop_box(
     """Serve the production handlers. Yields the URL and the runtime, which holds the metrics."""
     runtime = Runtime("dropbox")
     market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
-    box = UploadService(market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=owners)
+    box = UploadHandlers(market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=owners)
     middlewares = [build_middleware(runtime.metrics)]
     app = build_app(runtime.health, runtime.metrics, box.build_routes(), middlewares=middlewares)
     async with serve_http(app, "127.0.0.1:0") as port:

@@ -6,8 +6,9 @@ from typing import Final
 RENAMED: Final[dict[str, str]] = {
     "services.aggregator.early_records.Patience": "services.aggregator.early_records.EarlyRecordPolicy",
     "services.aggregator.wiring.note_recovery": "services.aggregator.wiring.watch_recovery",
-    "services.gateway.handlers.DropBox": "services.gateway.handlers.UploadService",
+    "services.gateway.handlers.DropBox": "services.gateway.handlers.UploadHandlers",
     "services.evaluator.wiring.keep_ready": "services.evaluator.wiring.keep_workers_running",
+    "services.gateway.handlers.UploadService": "services.gateway.handlers.UploadHandlers",
     "services.notifier.apprise_channel.PASSED_ON": "zarathustra.runtime.notifications.apprise_process.PASSED_ON",
     "services.notifier.apprise_channel.PeopleChannel": "services.notifier.apprise_channel.AppriseChannel",
     "services.notifier.apprise_channel.put_rare_first": "services.notifier.apprise_channel.interleave_by_type",
@@ -126,6 +127,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.formats.ops.functions.measure_rectifier": "zarathustra.formats.ops.functions.measure_relu",
     "zarathustra.formats.ops.layers.measure_root_norm": "zarathustra.formats.ops.layers.measure_rms_norm",
     "zarathustra.formats.report.name_bound": "zarathustra.formats.report.get_bound_label",
+    "zarathustra.legacy.upload_service.pinning.NoSource": "zarathustra.store.writer.NoSource",
     "zarathustra.operator.chain_state.task_updates.ChainMovesReader": (
         "zarathustra.operator.chain_state.task_updates.ChainUpdatesReader"
     ),
@@ -291,12 +293,12 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.sdk.projects.preprocessing.copy_preprocessing_link"
     ),
     "zarathustra.sdk.projects.significance.add_level": "zarathustra.sdk.projects.significance.add_significance_level",
-    "zarathustra.sdk.projects.uploads.ANSWER_SECONDS": "zarathustra.legacy.upload_service.client.ANSWER_SECONDS",
+    "zarathustra.sdk.projects.uploads.ANSWER_SECONDS": "zarathustra.gateways.uploads.ANSWER_SECONDS",
     "zarathustra.sdk.projects.uploads.CONTENT_TOO_LARGE": "zarathustra.runtime.uploads.sender.CONTENT_TOO_LARGE",
-    "zarathustra.sdk.projects.uploads.FREE_BYTES": "zarathustra.legacy.upload_service.client.FREE_BYTES",
+    "zarathustra.sdk.projects.uploads.FREE_BYTES": "zarathustra.gateways.uploads.FREE_BYTES",
     "zarathustra.sdk.projects.uploads.KNOCK_SECONDS": "zarathustra.runtime.uploads.sender.KNOCK_SECONDS",
-    "zarathustra.sdk.projects.uploads.LAG_ATTEMPTS": "zarathustra.legacy.upload_service.client.LAG_ATTEMPTS",
-    "zarathustra.sdk.projects.uploads.LAG_SECONDS": "zarathustra.legacy.upload_service.client.LAG_SECONDS",
+    "zarathustra.sdk.projects.uploads.LAG_ATTEMPTS": "zarathustra.gateways.uploads.LAG_ATTEMPTS",
+    "zarathustra.sdk.projects.uploads.LAG_SECONDS": "zarathustra.gateways.uploads.LAG_SECONDS",
     "zarathustra.sdk.projects.uploads.MAX_ANSWER_BYTES": "zarathustra.runtime.uploads.sender.MAX_RESPONSE_BYTES",
     "zarathustra.sdk.projects.uploads.MAX_CAUSE": "zarathustra.system.http_client.MAX_CAUSE",
     "zarathustra.sdk.projects.uploads.DropBox": "zarathustra.sdk.projects.uploads.UploadService",

@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Final
+from typing import Final, Protocol
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -12,10 +12,19 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas
 from zarathustra.gateways.uploads import GatewayUploader, Upload
-from zarathustra.legacy.upload_service.client import UploadService
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 
 SLOWEST_BYTES_PER_SECOND: Final = 4_096  # if this is fast enough, the link is not measured
+
+
+class Fallback(Protocol):
+    """The destination for operators without a gateway; see `legacy.upload_service`."""
+
+    async def probe(self, length: int, *, is_metered: bool) -> None: ...
+
+    async def put(self, parameters: bytes, cid: Cid, *, salt: bytes) -> None: ...
+
+    async def put_test_set(self, test_set: bytes) -> None: ...
 
 
 class ProjectUploads:
@@ -27,7 +36,7 @@ class ProjectUploads:
     service.
     """
 
-    def __init__(self, pool: GatewayPool | None, project_id: ProjectId, service: UploadService | None = None) -> None:
+    def __init__(self, pool: GatewayPool | None, project_id: ProjectId, service: Fallback | None = None) -> None:
         self._pool = pool
         self._path = f"/v1/projects/{project_id}"
         self._service = service
@@ -80,7 +89,7 @@ class ProjectUploads:
         self,
         what: str,
         to_gateways: Callable[[GatewayUploader], Awaitable[Replicas]],
-        to_service: Callable[[UploadService], Awaitable[None]],
+        to_service: Callable[[Fallback], Awaitable[None]],
     ) -> None:
         if self._pool is None or not (directory := await self._pool.fetch_directory()).peers:
             if self._service is None:

@@ -14,28 +14,21 @@ from http import HTTPStatus
 from random import Random
 from typing import Any, Final
 
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
+from zarathustra.formats.strict_json import parse_object
 from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import Peer
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas, Send, replicate
-from zarathustra.legacy.upload_service.client import (
-    ANSWER_SECONDS,
-    BYTES_PER_SECOND,
-    FREE_BYTES,
-    LAG_ATTEMPTS,
-    LAG_SECONDS,
-    name_refusal,
-    parse_answer,
-)
 from zarathustra.runtime.uploads.sender import (
     MAX_RESPONSE_BYTES,
     PROXY_LIMIT,
     Post,
     compute_body_seconds,
     is_blocked_by_proxy,
+    is_proxy_limit,
     send_probe,
     upload_blocks,
 )
@@ -43,6 +36,12 @@ from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.system.http_client import Response
 
 FILES_PATH: Final = "/v1/files"
+ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
+BYTES_PER_SECOND: Final = 1 << 18  # the speed that estimates assume; servers of 0.4.0 abort slower uploads
+FREE_BYTES: Final = 16_384  # no proxy refuses a body of this size
+LAG_ATTEMPTS: Final = 10
+LAG_SECONDS: Final = 3.0
+
 PUBLIC_SECONDS: Final = 30.0  # for a gateway's node to see the transaction that names a file
 PUBLIC_POLL_SECONDS: Final = 0.25
 CONFIRMATION_TRIES: Final = 4  # otherwise one lost response would waste a whole upload
@@ -238,3 +237,17 @@ def _parse_answer(peer: Peer, response: Response) -> dict[str, Any]:
 
 def _refusal(peer: Peer, answer: str) -> Retry:
     return Retry(Reason.GATEWAY_FAILED, "the gateway did not accept the file", url=peer.url, answer=answer)
+
+
+def parse_answer(response: Response) -> dict[str, Any] | None:
+    """Return the JSON object in a successful response, or else None."""
+    with suppress(Invalid):
+        return parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES) if response.is_success else None
+    return None
+
+
+def name_refusal(response: Response) -> str:
+    """Return the known reason code in an error response. Other text from an untrusted server is never displayed."""
+    with suppress(Invalid, KeyError):
+        return Reason.from_code(str(parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES).get("reason"))).code
+    return PROXY_LIMIT if is_proxy_limit(response) else f"status_{response.status}"

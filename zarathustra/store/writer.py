@@ -238,3 +238,10 @@ def _fetch_size(client: "ipfshttpclient.Client", cid: str) -> int:
 
 def _put_block(client: "ipfshttpclient.Client", codec: Codec, block: bytes) -> None:
     client.block.put(io.BytesIO(block), opts={"cid-codec": codec.label, "mhtype": "sha2-256"})
+
+
+class NoSource:
+    """An IPFS block reader that never finds a block, for a `Writer` that must copy nothing from other nodes."""
+
+    async def fetch_block(self, block_id: BlockId) -> bytes:
+        raise Retry(Reason.UNAVAILABLE, "block is not in the store", cid=block_id.cid)

@@ -7,16 +7,22 @@ resolution, redirects are not followed, and every request has a deadline.
 
 import asyncio
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, Unpack
+from typing import Any, Unpack
 
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import IpNetwork
 from zarathustra.core.types import Cid, ProjectId
-from zarathustra.formats.strict_json import parse_object
+from zarathustra.gateways.uploads import (
+    ANSWER_SECONDS,
+    FREE_BYTES,
+    LAG_ATTEMPTS,
+    LAG_SECONDS,
+    name_refusal,
+    parse_answer,
+)
 from zarathustra.runtime.uploads.sender import (
     MAX_RESPONSE_BYTES,
     PROXY_LIMIT,
@@ -28,12 +34,6 @@ from zarathustra.runtime.uploads.sender import (
 )
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.system.http_client import AddressGuard, HttpClient, HttpError, Options, Response, Timeouts
-
-ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
-BYTES_PER_SECOND: Final = 1 << 18  # the speed that estimates assume; servers of 0.4.0 abort slower uploads
-FREE_BYTES: Final = 16_384  # no proxy refuses a body of this size
-LAG_ATTEMPTS: Final = 10
-LAG_SECONDS: Final = 3.0
 
 
 @dataclass(frozen=True)
@@ -119,17 +119,3 @@ class UploadService:
 def _validate_cid(answer: dict[str, Any], cid: Cid) -> None:
     if answer.get("cid") != cid:
         raise Retry(Reason.DROP_BOX_FAILED, "the upload service computed a different CID", expected=cid)
-
-
-def parse_answer(response: Response) -> dict[str, Any] | None:
-    """Return the JSON object in a successful response, or else None."""
-    with suppress(Invalid):
-        return parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES) if response.is_success else None
-    return None
-
-
-def name_refusal(response: Response) -> str:
-    """Return the known reason code in an error response. Other text from an untrusted server is never displayed."""
-    with suppress(Invalid, KeyError):
-        return Reason.from_code(str(parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES).get("reason"))).code
-    return PROXY_LIMIT if is_proxy_limit(response) else f"status_{response.status}"

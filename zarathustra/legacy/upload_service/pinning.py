@@ -13,12 +13,10 @@ from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import MetadataChanged, SubmissionRevealed
 from zarathustra.core.project_history import KEPT_BLOCKS
-from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
-from zarathustra.store.cid import BlockId
 from zarathustra.store.pin_names import RELEASE_BLOCKS, format_pin_name
 from zarathustra.store.port import ArtefactWriter
 
@@ -34,14 +32,6 @@ FetchProject = Callable[[ProjectId], Awaitable[StoredProject]]
 # A project and a model's CID. A model can be in several projects, and is kept until the last one ends. For metadata,
 # the project is None.
 Reveal = tuple[ProjectId | None, str]
-
-
-class NoSource:
-    """An IPFS block reader that never finds a block, because the upload service copies nothing from other nodes."""
-
-    async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Always raise Retry(UNAVAILABLE), because the upload service fetches no IPFS blocks from other nodes."""
-        raise Retry(Reason.UNAVAILABLE, "block is not in the store", cid=block_id.cid)
 
 
 class Pinner:

@@ -8,7 +8,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.gateways.replication import has_enough
-from zarathustra.legacy.upload_service.client import BYTES_PER_SECOND, UploadService
+from zarathustra.gateways.uploads import BYTES_PER_SECOND
+from zarathustra.legacy.upload_service.client import UploadService
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, load_metadata
 

@@ -17,15 +17,15 @@ from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.store.stores import serve_store
 from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
-from zarathustra.legacy.upload_service.pinning import KEPT_BLOCKS, NoSource
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.pin_names import format_pin_name
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
-from zarathustra.store.writer import Writer
+from zarathustra.store.writer import NoSource, Writer
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -26,7 +26,6 @@ from tests.kit.waiting import until, within
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import compute_max_bytes
-from zarathustra.legacy.upload_service.pinning import NoSource
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.web.problems import PROBLEM_TYPE
 from zarathustra.store.blocks import DEFAULT_LIMITS
@@ -34,7 +33,7 @@ from zarathustra.store.endpoints import gateway_endpoint, rpc_endpoint
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.space import SpaceLimits
 from zarathustra.store.unixfs import compute_cid
-from zarathustra.store.writer import Writer
+from zarathustra.store.writer import NoSource, Writer
 from zarathustra.telemetry.metrics import Metrics
 
 PARAMETERS = square_parameters()

@@ -6,9 +6,6 @@ import numpy as np
 import pandas as pd
 
 from zarathustra.drafting.options import Options
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import find_prediction_files
 from zarathustra.kinds.predictions.entries import Template, load_template
 from zarathustra.sdk.competitions.creation import build_competition
 from zarathustra.sdk.competitions.drafts import Draft
@@ -36,8 +33,5 @@ def build(folder: Path, solution, **options) -> Draft:
 
 
 def get_template(draft: Draft) -> Template:
-    artefacts = draft.artefacts
-    architecture = parse_open_architecture(artefacts.architecture)
-    metric = parse_evaluator(artefacts.evaluator, architecture.engine).goals[0].definition
-    setup = find_prediction_files(artefacts.preprocessing)
-    return load_template(setup, metric, architecture, artefacts.attachments["sample_submission.csv"])
+    spec, sample = draft.artefacts.spec, draft.artefacts.attachments["sample_submission.csv"]
+    return load_template(spec.prediction_files, spec.evaluator.goals[0].definition, spec.architecture, sample)

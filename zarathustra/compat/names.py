@@ -287,6 +287,7 @@ RENAMED: Final[dict[str, str]] = {
     ),
     "zarathustra.sdk.projects.documents.tidy_document": "zarathustra.sdk.projects.documents.normalize_document",
     "zarathustra.sdk.projects.download.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
+    "zarathustra.sdk.projects.folder.read_model_file": "zarathustra.compat.project_bytes.read_model_file",
     "zarathustra.sdk.projects.gates.name_data": "zarathustra.sdk.projects.gates.compute_data_digest",
     "zarathustra.sdk.projects.gates.name_gate": "zarathustra.sdk.projects.gates.set_project_gate",
     "zarathustra.sdk.projects.preprocessing.keep_preprocessing_link": (
@@ -357,6 +358,7 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.system.sqlite_errors.translate_sqlite_full_errors"
     ),
     "zarathustra.telemetry.otlp.CalmExporter": "zarathustra.telemetry.otlp.QuietSpanExporter",
+    "zarathustra.sdk.training.starter_kit.build_kit": "zarathustra.compat.project_bytes.build_kit",
 }
 
 # "module.Class.old_method" -> new method, with the current names of the module and the class.

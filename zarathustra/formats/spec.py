@@ -9,7 +9,7 @@ from typing import Final, Literal, Self, TypeAlias, TypedDict, Unpack
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
-from zarathustra.formats.architecture import EXACT_ENGINES, Architecture, parse_architecture
+from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.holdout import Holdout, find_holdout
 from zarathustra.formats.measures import Measure, build_measure, describe_evaluator
@@ -180,7 +180,7 @@ class ProjectSpec:
     def measure(self) -> Measure:
         """The project's metric, with errors in the target's own unit. Raises Invalid only for a malformed evaluator."""
         with suppress(Invalid):
-            if not self.has_python_evaluator and self.architecture.engine in EXACT_ENGINES:
+            if not self.has_python_evaluator and self.architecture.engine_spec.is_bit_exact:
                 scale = self.open_architecture.output_specs[0].scale if self.has_open_architecture else 1.0
                 return build_measure(self.evaluator, self._valid_preprocessing, scale)
         get = self.get_file

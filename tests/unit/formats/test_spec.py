@@ -85,6 +85,13 @@ def test_measure_is_the_one_that_training_scripts_compute(architecture: bytes, r
     assert spec.measure == describe_evaluator(raw, TABLE, architecture)
 
 
+def test_extended_spec_keeps_its_files_and_their_parsed_forms() -> None:
+    first = ProjectSpec(architecture=OPEN)
+    parsed, second = first.architecture, first.extend(architecture=SQUARE, preprocessing=PREDICTIONS)
+    assert second.architecture is parsed
+    assert (first.files, second.files) == ({"architecture": OPEN}, {"architecture": OPEN, "preprocessing": PREDICTIONS})
+
+
 def test_rounds_share_the_rows_of_a_small_data_set() -> None:
     spec = ProjectSpec(architecture=SQUARE, evaluator=ON_ROWS)
     assert [spec.load_evaluator(ROWS, rounds).samples for rounds in (25, 50)] == [200, 100]

@@ -8,9 +8,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
-from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_plain_gain
+from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import ONE
-from zarathustra.formats.metadata import RELEASE_KEY, parse_metadata
+from zarathustra.formats.metadata import RELEASE_KEY
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.profiles import find_folder
@@ -28,12 +28,12 @@ from zarathustra.sdk.projects.uploads import find_competition_uploads, require_o
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
     """Return whether a project's evaluator or terms declare a competition on a hidden test set."""
-    return any((terms.deadline, terms.guaranteed, terms.invited_entries, find_holdout(artefacts.evaluator)))
+    return any((terms.deadline, terms.guaranteed, terms.invited_entries, artefacts.spec.is_competition))
 
 
 def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
     """Raise Invalid(BAD_TERMS) if the evaluator and `terms.toml` disagree about the competition. Needs no network."""
-    has_test_set = find_holdout(artefacts.evaluator) is not None
+    has_test_set = artefacts.spec.is_competition
     rules = (
         (has_test_set, "deadline: only a project with a hidden test set has one; see `project init --holdout`"),
         (terms.deadline != 0, "deadline: a project with a hidden test set needs one, such as 2027-02-01"),
@@ -71,14 +71,14 @@ def validate_contracts(network: Network, artefacts: Artefacts, terms: Terms) -> 
     if terms.invited_entries and not release.has_invitations:
         why = "this network's contracts are older than 0.5.0 and have no invitations"
         raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --invited, or use another network")
-    if (terms.guaranteed or has_plain_gain(artefacts.evaluator)) and not release.has_guarantees:
+    if (terms.guaranteed or artefacts.spec.has_plain_gain) and not release.has_guarantees:
         why = "this network's contracts are older than 0.4.0 and cannot guarantee a prize"
         raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --prize, or use another network")
 
 
 async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Score the baseline on the test set, and raise Invalid if that fails. A published test set cannot be replaced."""
-    if find_holdout(artefacts.evaluator) is None:
+    if not artefacts.spec.is_competition:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares no hidden test set; see `project init --holdout`")
     if not test_set:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares a hidden test set, but none was given")
@@ -88,7 +88,7 @@ async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -
 
 def validate_release_key(artefacts: Artefacts, test_set: bytes) -> None:
     """Raise Invalid(WRONG_TEST_SET) if the test set would not decrypt entries that use the metadata's release key."""
-    public_key = parse_metadata(artefacts.metadata).release_key
+    public_key = artefacts.spec.metadata.release_key
     if public_key is not None and find_private_key(test_set, public_key) is None:
         raise Invalid(
             Reason.WRONG_TEST_SET,

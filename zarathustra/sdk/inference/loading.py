@@ -16,13 +16,14 @@ from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import PredictionFiles, Supervised, TextPreprocessing, parse_preprocessing
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champion_copy
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.download import fetch_referenced_file
-from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_model_file
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_project_model
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 from zarathustra.telemetry.log import get_logger
 
@@ -97,7 +98,8 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
     if not path.exists():
         raise Invalid(Reason.UNREADABLE, f"the folder has neither {CHAMPION} nor {INITIAL}", path=folder)
     document = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
-    architecture = parse_any_architecture(document)
+    spec = ProjectSpec(architecture=document)
+    architecture = spec.architecture
     base = read_parameters(folder / BASE) if architecture.frozen else b""
     preprocessing = None
     if (folder / PREPROCESSING).exists():
@@ -105,7 +107,7 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
             read_text(folder / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
         )
     return Predictor(
-        *read_model(architecture, read_model_file(path, document), base),
+        *read_model(architecture, read_project_model(path, spec), base),
         preprocessing,
         f"the champion when the folder was pulled, {path}" if is_pulled else f"the baseline, {path}",
     )

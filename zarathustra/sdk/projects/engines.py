@@ -5,9 +5,10 @@ import asyncio
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.causality import describe_lookahead
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.legacy.exact_engine.rounding import describe_leak
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import METADATA_SECONDS
 
 
@@ -16,12 +17,14 @@ async def fetch_engine_warning(reader: Reader, project_id: ProjectId) -> str:
 
     The result is empty otherwise, or if the project's files are unavailable.
     """
-    fetch = reader.artefacts.fetch
     try:
         async with asyncio.timeout(METADATA_SECONDS):
-            params = (await reader.market.fetch_project(project_id)).params
-            architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-            evaluator = await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-            return describe_leak(architecture, evaluator) or describe_lookahead(architecture, evaluator)
+            return describe_engine_warning(await fetch_spec(reader, project_id, "architecture", "evaluator"))
     except (ZarathustraError, TimeoutError):
         return ""
+
+
+def describe_engine_warning(spec: ProjectSpec) -> str:
+    """Return a warning if a model can see the tokens that it predicts, or else an empty string."""
+    files = spec.get_file("architecture"), spec.get_file("evaluator")
+    return describe_leak(*files) or describe_lookahead(*files)

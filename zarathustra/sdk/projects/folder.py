@@ -20,13 +20,12 @@ from zarathustra.files.user_files import (
     write_file,
 )
 from zarathustra.files.weights import fit_parameters
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import link_preprocessing
-from zarathustra.formats.open_architecture import is_open_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
-from zarathustra.formats.preprocessing import SentencePreprocessing, find_attachments, parse_preprocessing
+from zarathustra.formats.preprocessing import SentencePreprocessing, parse_preprocessing
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.terms import parse_terms
@@ -59,19 +58,17 @@ def load_artefacts(folder: Path) -> Artefacts:
     base, architecture = _read_referenced_file(folder / BASE, read_parameters, architecture)
     data, evaluator = _read_referenced_file(folder / DATA, read_data_set, _read_evaluator(folder))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
-    preprocessing, inputs = _read_preprocessing(folder / PREPROCESSING), folder / LEADERBOARD
-    return Artefacts(
-        architecture=architecture,
-        parameters=read_model_file(folder / INITIAL, architecture),
-        evaluator=evaluator,
-        metadata=link_preprocessing(metadata, compute_cid(preprocessing)) if preprocessing else metadata,
+    spec = _read_preprocessing(folder / PREPROCESSING).extend(architecture=architecture, evaluator=evaluator)
+    parameters, inputs = read_project_model(folder / INITIAL, spec), folder / LEADERBOARD
+    if preprocessing := spec.get_file("preprocessing"):
+        metadata = link_preprocessing(metadata, compute_cid(preprocessing))
+    return Artefacts.from_spec(
+        spec.extend(metadata=metadata),
+        parameters,
         data=data,
         base=base,
-        preprocessing=preprocessing,
         leaderboard=read_file(inputs, max_bytes=MAX_PARAMETERS_BYTES) if inputs.exists() else b"",
-        attachments={
-            name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in find_attachments(preprocessing)
-        },
+        attachments={name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in spec.attachments},
     )
 
 
@@ -80,11 +77,11 @@ def load_terms(folder: Path, limits: MarketLimits, token: Token | None = None) -
     return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits, token)
 
 
-def read_model_file(path: Path, architecture: bytes) -> bytes:
+def read_project_model(path: Path, spec: ProjectSpec) -> bytes:
     """Read a folder's model file. For a fixed architecture, its tensors are renamed and cast as operators require."""
-    if is_open_architecture(architecture):
+    if spec.has_open_architecture:
         return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
-    return fit_parameters(read_parameters(path), parse_architecture(architecture))
+    return fit_parameters(read_parameters(path), spec.fixed_architecture)
 
 
 def locate_test_set(folder: Path) -> Path:
@@ -107,15 +104,15 @@ def _read_evaluator(folder: Path) -> bytes:
     return read_document(declared, max_bytes=MAX_EVALUATOR_BYTES)
 
 
-def _read_preprocessing(path: Path) -> bytes:
-    if not path.exists():
-        return b""
-    content = read_text(path, max_bytes=MAX_PREPROCESSING_BYTES).encode()
+def _read_preprocessing(path: Path) -> ProjectSpec:
+    content = read_text(path, max_bytes=MAX_PREPROCESSING_BYTES).encode() if path.exists() else b""
+    spec = ProjectSpec(preprocessing=content)
     try:
-        parse_preprocessing(content)
+        if spec.preprocessing is None and path.exists():
+            parse_preprocessing(content)  # an empty file is malformed, not absent
     except Invalid as error:
         raise Invalid(error.reason, error.message, path=path, **error.details) from error
-    return content
+    return spec
 
 
 def _read_referenced_file(path: Path, read: Callable[[Path], bytes], artefact: bytes) -> tuple[bytes, bytes]:

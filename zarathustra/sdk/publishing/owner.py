@@ -23,13 +23,10 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.metadata_changes import has_other_terms
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
-from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_3_OPERATIONS
 from zarathustra.formats.opt_in import list_open_formats
-from zarathustra.formats.preprocessing import find_attachments
-from zarathustra.formats.python_evaluator import is_python, prepare_python
+from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.versions import find_level, find_opt_in_format
-from zarathustra.formats.work import prepare_evaluator
 from zarathustra.legacy.exact_engine.rounding import describe_small_columns, validate_no_leak
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
@@ -82,15 +79,15 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
     In any format, this also rejects a language model that could see the tokens that it predicts, and a causal model on
     the `exact` engine, which operators would score incorrectly.
     """
-    architecture = parse_any_architecture(artefacts.architecture)
+    architecture = artefacts.spec.architecture
     if isinstance(architecture, Architecture):
         validate_no_leak(architecture, artefacts.evaluator)
     _validate_referenced_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
     _validate_referenced_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
-    if is_python(artefacts.evaluator):
+    if artefacts.spec.has_python_evaluator:
         prepare_python(architecture, artefacts.evaluator, artefacts.data, rounds)
     else:
-        evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+        evaluator = artefacts.spec.load_evaluator(artefacts.data, rounds)
         if evaluator.goals[0].definition.is_language_model:
             validate_causality(architecture)
         validate_integers(architecture, evaluator)
@@ -99,14 +96,14 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
             classes = max(2, prod(shapes[goal.output or architecture.outputs[0]]))
             _validate_rows(evaluator.data, goal, classes=classes)
     read_model(architecture, artefacts.parameters, artefacts.base)
-    metadata = parse_metadata(artefacts.metadata)
+    metadata = artefacts.spec.metadata
     if metadata.leaderboard and metadata.leaderboard.inputs != compute_cid(artefacts.leaderboard):
         why = 'leaderboard.safetensors is missing or was changed: restore it, or remove "leaderboard" from the metadata'
         raise Invalid(Reason.BAD_DATA, why)
     linked = metadata.preprocessing_cid
     if artefacts.preprocessing and linked != compute_cid(artefacts.preprocessing):
         raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
-    for name, cid in find_attachments(artefacts.preprocessing).items():
+    for name, cid in artefacts.spec.attachments.items():
         if compute_cid(artefacts.attachments.get(name, b"")) != cid:
             raise Invalid(Reason.BAD_DATA, f"{name} was changed or is missing: run `project init` again")
 
@@ -135,7 +132,7 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
 
 def check_engine_rounding(artefacts: Artefacts) -> str:
     """Return a warning if a legacy engine would round small-valued columns to zero. The artefacts must be valid."""
-    architecture = parse_any_architecture(artefacts.architecture)
+    architecture = artefacts.spec.architecture
     tensors = load(artefacts.data) if artefacts.data and architecture.engine_spec.successor else {}
     tables = (tensors[item.id] for item in architecture.inputs if item.id in tensors and not item.is_integer)
     return next(filter(None, (describe_small_columns(architecture.engine, table) for table in tables)), "")
@@ -147,11 +144,11 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
     A project on the CUDA engine must also allow enough tolerance between operators' scores.
     """
     validate_contracts(network, artefacts, terms)
-    engine = parse_any_architecture(artefacts.architecture).engine_spec
+    engine = artefacts.spec.architecture.engine_spec
     if engine.name not in network.engines:
         why = f"no operator of this network runs the architecture's engine; available: {', '.join(network.engines)}"
         raise Invalid(Reason.BAD_TERMS, why, engine=engine.name)
-    if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
+    if artefacts.spec.has_open_architecture and OPEN_FORMAT not in network.formats:
         why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"
         raise Invalid(Reason.BAD_TERMS, f"{why}: for a table, run `project init` with --fixed-architecture")
     if ARCHITECTURE_3 in list_open_formats(artefacts.architecture) and ARCHITECTURE_3 not in network.formats:

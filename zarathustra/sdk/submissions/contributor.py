@@ -35,14 +35,14 @@ from zarathustra.core.types import (
 )
 from zarathustra.files.user_files import read_file
 from zarathustra.files.weights import fit_submission
-from zarathustra.formats.limits import MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.projects.download import fetch_referenced_file
+from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.uploads import find_competition_uploads, find_project_uploads, validate_upload
@@ -297,9 +297,8 @@ async def _require_test_data(reader: Reader, project_id: ProjectId, index: Submi
     unrevealed costs only the fee.
     """
     if data := await reader.market.find_data(project_id, index):
-        project = await reader.market.fetch_project(project_id)
-        evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-        await fetch_referenced_file(reader, evaluator, data=data)
+        spec = await fetch_spec(reader, project_id, "evaluator")
+        await fetch_referenced_file(reader, spec.get_file("evaluator"), data=data)
 
 
 @asynccontextmanager

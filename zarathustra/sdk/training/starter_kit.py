@@ -17,25 +17,19 @@ from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
-from zarathustra.formats.causality import describe_lookahead
-from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
-from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.formats.measures import Ceilings, Measure
+from zarathustra.formats.metadata import Metadata
 from zarathustra.formats.metrics import METRICS
-from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
-from zarathustra.formats.preprocessing import find_attachments, find_prediction_files
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
-from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
-from zarathustra.legacy.exact_engine.rounding import describe_leak
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.download import fetch_artefacts, name_files
+from zarathustra.sdk.projects.engines import describe_engine_warning
 from zarathustra.sdk.projects.folder import (
-    ARCHITECTURE,
     DATA,
     EVALUATOR,
-    METADATA,
-    PREPROCESSING,
     PYTHON_EVALUATOR,
     build_table,
     require_empty,
@@ -63,13 +57,12 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     Raises Invalid(FILE_EXISTS) if the folder is not empty, and Retry(UNAVAILABLE) if no IPFS node serves an artefact.
     """
     require_empty(folder)
-    contents = dict(await fetch_files(reader, project_id))
-    named = {"architecture": contents[ARCHITECTURE], "evaluator": contents[EVALUATOR], "metadata": contents[METADATA]}
-    optional = {"data": contents.get(DATA, b""), "preprocessing": contents.get(PREPROCESSING, b"")}
-    kit = await build_kit(reader, project_id, **named, **optional)
-    if is_python(contents[EVALUATOR]):
+    artefacts = await fetch_artefacts(reader, project_id)
+    spec, contents = artefacts.spec, name_files(artefacts)
+    kit = await build_starter_kit(reader, project_id, spec, artefacts.data)
+    if spec.has_python_evaluator:
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
-    if find_prediction_files(optional["preprocessing"]):
+    if spec.prediction_files:
         contents.pop(DATA, None)  # its targets are dummies
     # This archive is not kept, so it goes first: a folder with only part of the data must not look complete.
     data = _unpack(contents.pop(DATA_ARCHIVE, b""), folder / DATA_FOLDER, ANY_PATH)
@@ -85,36 +78,26 @@ def _unpack(archive: bytes, folder: Path, pattern: re.Pattern[str]) -> list[Path
     return [folder] if folder.is_dir() else []
 
 
-async def build_kit(
-    reader: Reader,
-    project_id: ProjectId,
-    *,
-    architecture: bytes,
-    evaluator: bytes,
-    metadata: bytes,
-    data: bytes = b"",
-    preprocessing: bytes = b"",
+async def build_starter_kit(
+    reader: Reader, project_id: ProjectId, spec: ProjectSpec, data: bytes
 ) -> Mapping[str, bytes]:
     """Return the starter kit's files by name, or an empty mapping if the project's files are invalid."""
     project = await reader.market.fetch_stored_project(project_id)
+    preprocessing = spec.get_file("preprocessing")
     try:
-        about, measure = parse_metadata(metadata), describe_evaluator(evaluator, preprocessing, architecture)
-        training = write_training(project_id, architecture, evaluator, preprocessing)
+        about, measure = spec.metadata, spec.measure
+        training = write_training(project_id, spec.get_file("architecture"), spec.get_file("evaluator"), preprocessing)
     except Invalid:
         return {}
     obstacle = (await fetch_offer(reader, project_id, project)).obstacle
     token = await reader.tokens.fetch(project.token)
     brief = _build_brief(project_id, project, about, measure, token)
-    if is_open_architecture(architecture):
-        limits = parse_open_architecture(architecture)
-        brief = replace(
-            brief,
-            ceilings=Ceilings(limits.max_bytes, limits.max_work),
-            guide=find_guide(find_attachments(preprocessing)),
-        )
-    if (setup := find_prediction_files(preprocessing)) and measure.metric in METRICS:
+    if spec.has_open_architecture:
+        limits = spec.open_architecture
+        brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(spec.attachments))
+    if (setup := spec.prediction_files) and measure.metric in METRICS:
         brief = replace(brief, predictions=describe_folder(project_id, setup, METRICS[measure.metric]))
-    if measure.test_rows is None:
+    if not spec.is_competition:
         brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
     else:
         competition = await reader.holdout.fetch_competition(project_id)
@@ -126,7 +109,7 @@ async def build_kit(
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
-    elif warning := describe_leak(architecture, evaluator) or describe_lookahead(architecture, evaluator):
+    elif warning := describe_engine_warning(spec):
         brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
     return {**training, BRIEF: write_brief(brief), **build_table(data, preprocessing)}
 

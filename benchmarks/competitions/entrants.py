@@ -17,7 +17,7 @@ from sklearn.preprocessing import FunctionTransformer, OrdinalEncoder
 
 from zarathustra.drafting.baselines.network_training import has_classes
 from zarathustra.formats.preprocessing import Array
-from zarathustra.starter_kit.table_training import DAY_PARTS
+from zarathustra.kinds.table.script import DAY_PARTS
 
 MAX_ROUNDS: Final = 1_000
 PATIENCE: Final = 50

@@ -35,9 +35,9 @@ from zarathustra.formats.architecture import Input
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import OpenArchitecture, Output
 from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
+from zarathustra.kinds.export import export_network
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.onnx_export.export import export_network
 
 TURNS: Final = 7
 ROWS: Final = 8192  # in one timed call

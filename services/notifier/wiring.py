@@ -50,7 +50,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     iter_history = partial(iter_topic, settings.bus_access, Topic.CHAIN_EVENTS)
     async with (
         open_webhook(settings) as deliver,
-        open_tokens(settings, deployment.chain_id) as fetch_token,
+        open_erc20_lookup(settings, deployment.chain_id) as fetch_token,
         open_rules(settings, runtime, fetch_token, iter_history) as (hear, couriers),
         open_kafka(settings, runtime, group=settings.group, topics=TOPICS) as bus,
     ):
@@ -87,7 +87,7 @@ async def open_webhook(settings: Settings) -> AsyncIterator[Deliver | None]:
 
 
 @asynccontextmanager
-async def open_tokens(settings: Settings, chain_id: int) -> AsyncIterator[FetchToken | None]:
+async def open_erc20_lookup(settings: Settings, chain_id: int) -> AsyncIterator[FetchToken | None]:
     """Yield the function that reads a token's symbol, or None without RPC nodes. They need not be up at the start."""
     if settings.eth_rpc_urls is None or settings.rules_file is None:
         yield None

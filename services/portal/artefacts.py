@@ -45,9 +45,9 @@ from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing
 from zarathustra.formats.report import find_confidence_bound
 from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.kinds.registry import get_kind
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
-from zarathustra.starter_kit.problem import describe_problem
 from zarathustra.store.port import ArtefactReader
 
 POLL_SECONDS: Final = 2.0
@@ -130,7 +130,7 @@ def find_target_scale(raw: bytes) -> float | None:
 def find_problem(raw: bytes) -> str:
     """Return a Markdown sentence on what a model predicts, and from what; empty if there is no such model."""
     found = parse_preprocessing(raw)
-    return "" if isinstance(found, TextPreprocessing | PredictionFiles) else describe_problem(found)
+    return get_kind(found).describe_problem()
 
 
 def find_data_files(raw: bytes) -> DataFiles | None:

@@ -22,6 +22,20 @@ RENAMED: Final[dict[str, str]] = {
     "services.portal.api.endpoints.read_wish": "services.portal.api.endpoints.parse_project_filter",
     "services.portal.api.responses.tag_answer": "services.portal.api.responses.build_cache_headers",
     "services.portal.artefacts.FileKeeper": "services.portal.artefacts.FileFetcher",
+    "zarathustra.kinds.previews.columns.profile_table": "zarathustra.kinds.table.preview.profile_table",
+    "services.portal.derived.preview.Arrays": "zarathustra.kinds.previews.arrays.Arrays",
+    "services.portal.derived.preview.IMAGES": "zarathustra.kinds.previews.arrays.IMAGES",
+    "services.portal.derived.preview.MAX_CLASSES": "zarathustra.kinds.previews.arrays.MAX_CLASSES",
+    "services.portal.derived.preview.MAX_COLUMNS": "zarathustra.kinds.previews.arrays.MAX_COLUMNS",
+    "services.portal.derived.schema.Bar": "zarathustra.kinds.previews.schema.Bar",
+    "services.portal.derived.schema.Column": "zarathustra.kinds.previews.schema.Column",
+    "services.portal.derived.schema.Preview": "zarathustra.kinds.previews.schema.Preview",
+    "services.portal.derived.schema.TILE": "zarathustra.kinds.previews.schema.TILE",
+    "zarathustra.kinds.text.preview.BYTES": "zarathustra.kinds.previews.tokens.BYTES",
+    "zarathustra.kinds.text.preview.BYTE_OF": "zarathustra.kinds.previews.tokens.BYTE_OF",
+    "zarathustra.kinds.text.preview.Decode": "zarathustra.kinds.previews.tokens.Decode",
+    "zarathustra.kinds.text.preview.PASSAGE_LENGTH": "zarathustra.kinds.previews.tokens.PASSAGE_LENGTH",
+    "zarathustra.kinds.text.preview.PRINTABLE": "zarathustra.kinds.previews.tokens.PRINTABLE",
     "services.portal.handlers.ADDRESS": "services.portal.pages.home.ADDRESS",
     "services.portal.handlers.Find": "services.portal.pages.server.Find",
     "services.portal.handlers.find_all": "services.portal.pages.home.find_all",
@@ -102,6 +116,18 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.core.unknown_keys.add_back": "zarathustra.core.unknown_keys.restore_unknown_entries",
     "zarathustra.core.unknown_keys.find_added": "zarathustra.core.unknown_keys.find_unknown_entries",
     "zarathustra.core.unknown_keys.find_meant": "zarathustra.core.unknown_keys.find_intended_key",
+    "zarathustra.datasets.features.CHANNELS": "zarathustra.kinds.images.fitting.CHANNELS",
+    "zarathustra.datasets.features.MAX_CLASSES": "zarathustra.kinds.fitting.MAX_CLASSES",
+    "zarathustra.datasets.features.MAX_FREQUENT": "zarathustra.kinds.table.fitting.MAX_FREQUENT",
+    "zarathustra.datasets.features.MAX_SHOWN": "zarathustra.kinds.fitting.MAX_SHOWN",
+    "zarathustra.datasets.features.MIN_FREQUENCY": "zarathustra.kinds.table.fitting.MIN_FREQUENCY",
+    "zarathustra.datasets.features.MIN_LIMIT": "zarathustra.kinds.table.fitting.MIN_LIMIT",
+    "zarathustra.datasets.features.PROBE_ROWS": "zarathustra.kinds.fitting.PROBE_ROWS",
+    "zarathustra.datasets.features.SMALL_RANGE": "zarathustra.kinds.images.fitting.SMALL_RANGE",
+    "zarathustra.datasets.features.UNCLIPPED": "zarathustra.kinds.table.fitting.UNCLIPPED",
+    "zarathustra.datasets.features.build_features": "zarathustra.kinds.fitting.build_features",
+    "zarathustra.datasets.features.fit_features": "zarathustra.kinds.fitting.fit_features",
+    "zarathustra.datasets.sources.load_table": "zarathustra.kinds.loading.load_table",
     "zarathustra.exact.grids.add_up_sizes": "zarathustra.exact.grids.sum_magnitudes",
     "zarathustra.exact.grids.drop_tiny": "zarathustra.exact.grids.flush_tiny_to_zero",
     "zarathustra.exact.rows.compute_log_shares": "zarathustra.exact.rows.compute_log_softmax",
@@ -195,6 +221,10 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.scoring.metrics.compute_lost": "zarathustra.scoring.metrics.compute_sample_losses",
     "zarathustra.scoring.metrics.score_lost": "zarathustra.scoring.metrics.score_sample_losses",
     "zarathustra.scoring.next_token.lose_in_blocks": "zarathustra.scoring.next_token.compute_losses_in_blocks",
+    "zarathustra.kinds.export.DAY_SECONDS": "zarathustra.kinds.table.export.DAY_SECONDS",
+    "zarathustra.kinds.export.ORIGIN_SECONDS": "zarathustra.kinds.table.export.ORIGIN_SECONDS",
+    "zarathustra.kinds.export.PATTERN_CATEGORIES": "zarathustra.kinds.table.export.PATTERN_CATEGORIES",
+    "zarathustra.kinds.export.SPACE": "zarathustra.kinds.table.export.SPACE",
     "zarathustra.scoring.owner_code.answers.AskedModel": "zarathustra.scoring.owner_code.answers.ModelCallHandler",
     "zarathustra.scoring.owner_code.program.round_both_ways": (
         "zarathustra.scoring.owner_code.program.round_inputs_and_outputs"
@@ -207,6 +237,9 @@ RENAMED: Final[dict[str, str]] = {
     ),
     "zarathustra.drafting.baselines.network_training.name_layers": (
         "zarathustra.drafting.baselines.network_training.to_named_tensors"
+    ),
+    "zarathustra.kinds.table.sklearn_models.predict_outputs": (
+        "zarathustra.drafting.baselines.network_training.predict_outputs"
     ),
     "zarathustra.sdk.competitions.baseline.find_scale": "zarathustra.drafting.baselines.problem.find_scale",
     "zarathustra.sdk.competitions.creation.MANY_DUPLICATES": "zarathustra.sdk.competitions.hidden_rows.MANY_DUPLICATES",
@@ -274,6 +307,8 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.evaluation.win_probability.estimate_chance": (
         "zarathustra.sdk.evaluation.win_probability.estimate_promotion_probability"
     ),
+    "zarathustra.sdk.inference.predictor.ARRAY_FILES": "zarathustra.kinds.images.inputs.ARRAY_FILES",
+    "zarathustra.sdk.inference.predictor.IMAGE_MODES": "zarathustra.kinds.images.inputs.IMAGE_MODES",
     "zarathustra.sdk.network.web3.Web3Door": "zarathustra.sdk.network.web3.Web3Connector",
     "zarathustra.sdk.operators.restaking.read_stale_backings": (
         "zarathustra.sdk.operators.restaking.refresh_stale_backings"
@@ -350,6 +385,12 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.templates.texts.warn_of_repeats": "zarathustra.kinds.text.competition.check_text_overlap",
     "zarathustra.starter_kit.brief.write_gain": "zarathustra.starter_kit.brief.format_micro_gain",
     "zarathustra.starter_kit.brief.write_score": "zarathustra.starter_kit.brief.format_micro_score",
+    "zarathustra.starter_kit.open_training.build_open_script": "zarathustra.compat.starter_scripts.build_open_script",
+    "zarathustra.starter_kit.problem.describe_problem": "zarathustra.compat.starter_scripts.describe_problem",
+    "zarathustra.starter_kit.training.build_steps": "zarathustra.compat.starter_scripts.build_steps",
+    "zarathustra.starter_kit.training.write_owner_script": "zarathustra.kinds.scripts.write_owner_script",
+    "zarathustra.starter_kit.training.write_settings": "zarathustra.compat.starter_scripts.write_settings",
+    "zarathustra.starter_kit.training.write_training": "zarathustra.kinds.scripts.write_training",
     "zarathustra.store.blocks.noticing_no_room": "zarathustra.store.blocks.translate_disk_full_errors",
     "zarathustra.store.fetch.read_bounded": "zarathustra.compat.replaced_http.read_bounded",
     "zarathustra.store.pin_names.choose_name": "zarathustra.store.pin_names.choose_pin_name",

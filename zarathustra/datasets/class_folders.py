@@ -6,7 +6,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+import numpy as np
+
 from zarathustra.datasets.tables.table import clean_text, refuse
+from zarathustra.formats.preprocessing import Array
 
 _SPLIT: Final = re.compile(
     r"(?i)(\w+[-_ ])?(train(ing)?|test(ing)?|val(id|idation)?|dev|eval)([-_ ]?(set|data|images))?"
@@ -84,3 +87,8 @@ def list_empty_classes(others: Sequence[Path], classes: Mapping[Path, str]) -> s
 def describe_skipped(folder: Path, paths: Sequence[Path]) -> str:
     shown = ", ".join(_clean_class_name(path.relative_to(folder).as_posix()) for path in paths[:3])
     return f"{len(paths)} files left out: {shown}{', …' if len(paths) > 3 else ''}"
+
+
+def list_parents(folder: Path, names: Sequence[str]) -> Array:
+    """Return the class of each file below a folder, which is the name of the folder that it is in."""
+    return np.array([(folder / name).parent.name for name in names], object)

@@ -12,7 +12,6 @@ import pyarrow as pa
 from numpy.typing import NDArray
 
 from zarathustra.datasets.containers import DAMAGE, identify_zip, read_unpacked
-from zarathustra.datasets.images import PhotoSize, load_image_table
 from zarathustra.datasets.tables import arrow_files
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.columns import build_table, parse_columns
@@ -20,7 +19,6 @@ from zarathustra.datasets.tables.csv_file import split_csv
 from zarathustra.datasets.tables.json_file import read_json
 from zarathustra.datasets.tables.table import Kind, RawTable, Request, Table, find_column, refuse
 from zarathustra.datasets.tables.workbooks import read_workbook
-from zarathustra.datasets.text_files import is_text_folder, load_text_table
 from zarathustra.files.user_files import describe_content
 from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
 
@@ -32,9 +30,9 @@ __all__ = [
     "load_cells",
     "load_fitted_rows",
     "load_rows",
-    "load_table",
     "parse_content",
     "parse_fitted_rows",
+    "read_table",
 ]
 
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
@@ -46,36 +44,12 @@ _NOT_A_TABLE: Final = re.compile(
 _BINARY: Final = re.compile(rb"[\x01-\x06\x0e-\x19]")
 
 
-def load_table(
-    path: Path | Any,
-    target: str | None,
-    *,
-    decimal: str | None = None,
-    dropped: Sequence[str] = (),
-    texts: Sequence[str] = (),
-    kept: Sequence[str] = (),
-    time: str | None = None,
-    photos: PhotoSize | None = None,
+def read_table(
+    source: Any, target: str, request: Request, *, decimal: str | None, texts: Sequence[str], time: str | None
 ) -> Table:
-    """Read a table, or a folder of images or text files, for training. Rows without a target are left out.
-
-    In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
-
-    The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
-    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. `time` names
-    a column that may hold Unix times, whatever its name. `photos` chooses the size of images.
-
-    Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
-    """
-    if isinstance(path, Path) and is_image_folder(path):
-        if dropped:
-            raise refuse("a folder of images or text files has no columns to drop", path=path)
-        return load_text_table(path) if is_text_folder(path) else load_image_table(path, photos)
-    if target is None:
-        raise refuse("name the column to predict with --target")
-    with _translate_read_errors(path):
-        raw = _read(path, Request([target, *texts, *kept], dropped))
-        return build_table(raw, target, decimal=decimal, texts=texts, time=time)
+    """Read the requested columns for training, and infer their types. `load_table` describes the options."""
+    with _translate_read_errors(source):
+        return build_table(_read(source, request), target, decimal=decimal, texts=texts, time=time)
 
 
 def load_cells(

@@ -17,7 +17,6 @@ from zarathustra.formats.preprocessing import (
     Array,
     Columns,
     Supervised,
-    Tabular,
     encode_target,
     is_present,
     is_unscaled,
@@ -68,7 +67,7 @@ def to_encoded(tensors: Mapping[str, Array]) -> Encoded:
 
 def attach_labels(inputs: Array, fitted: Supervised, columns: Columns, target: str) -> Encoded:
     """Combine encoded inputs with the targets, weights and group numbers of the same rows."""
-    names = list_extra_columns(fitted) if isinstance(fitted, Tabular) else {}
+    names = list_extra_columns(fitted)
     extras = {one: columns[name].astype(np.int32 if one == GROUP else np.float32) for one, name in names.items()}
     return Encoded(inputs, encode_targets(fitted, columns, target), extras)
 

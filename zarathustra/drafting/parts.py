@@ -21,7 +21,7 @@ from zarathustra.store.unixfs import compute_cid
 
 @dataclass(frozen=True, kw_only=True)
 class Parts:
-    """The files of a competition that are built differently for tables, images and text, such as model and test set."""
+    """The files of a competition that are built differently for each kind of data, such as model and test set."""
 
     architecture: bytes
     baseline: bytes

@@ -1,5 +1,6 @@
 """Loads an owner's labelled rows from a table, or from a folder of files that one of the kinds recognizes."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -7,16 +8,14 @@ from typing import Any
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import drop_columns
-from zarathustra.datasets.images import PhotoSize
-from zarathustra.datasets.sources import Table, is_image_folder, load_table
+from zarathustra.datasets.sources import Table, is_image_folder, read_table
 from zarathustra.datasets.tables.columns import encode_texts
-from zarathustra.datasets.tables.table import find_column
-from zarathustra.datasets.text_files import is_text_folder
+from zarathustra.datasets.tables.table import Request, find_column, refuse
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import find_keys
-from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.preprocessing import Array, fold_text
-from zarathustra.kinds.sentences.recognition import select_sentences
+from zarathustra.kinds.registry import recognize_folder
+from zarathustra.kinds.sentences.recognition import select_sentences, validate_sentence_options
 
 
 def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table, Array | None]:
@@ -24,6 +23,8 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
 
     The group column is dropped from the features, because no test group occurs in training.
     """
+    if options.image_size is not None and not _takes_image_size(data):
+        raise Invalid(Reason.BAD_SETTING, "--image-size is for a folder with a subfolder of images for each class")
     key, labels = options.group or options.time, [*options.other_targets, *filter(None, [options.weight])]
     early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]
     texts, kept = ([] if name is None else [name] for name in (options.group, key))
@@ -35,7 +36,7 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
         texts=texts,
         kept=kept + labels,
         time=options.time,
-        photos=_choose_photo_size(data, options),
+        options=options,
     )
     roles = [table.target, *(find_column(name, list(table.columns)) for name in kept + labels)]
     if labels and (repeated := [name for name in roles if roles.count(name) > 1]):
@@ -47,28 +48,44 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
         table = replace(table, notes={**table.notes, "merged groups": merged})
     is_feature = key is None or (options.time is not None and len(early) == len(options.dropped))
     found = select_sentences(drop_columns(table, kept), labels=roles[1 + len(kept) :])
-    _validate_sentence_options(found, options)
+    validate_sentence_options(found, options)
     if found.text is not None:  # a time column only orders the rows then
         return found, keys
     return (table if is_feature else drop_columns(table, kept)), keys
 
 
-def _choose_photo_size(data: Path | Any, options: Options) -> PhotoSize | None:
-    """Return the size of a folder's images, or None for the small size that a fixed network or an owner's model has."""
-    if options.image_size is None:
-        return None if options.is_fixed or options.model is not None else PhotoSize(options.holdout)
-    if not isinstance(data, Path) or not is_image_folder(data) or is_text_folder(data):
-        raise Invalid(Reason.BAD_SETTING, "--image-size is for a folder with a subfolder of images for each class")
-    return PhotoSize(options.holdout, options.image_size)
+def load_table(
+    path: Path | Any,
+    target: str | None,
+    *,
+    decimal: str | None = None,
+    dropped: Sequence[str] = (),
+    texts: Sequence[str] = (),
+    kept: Sequence[str] = (),
+    time: str | None = None,
+    options: Options | None = None,
+) -> Table:
+    """Read a table, or a folder of images or text files, for training. Rows without a target are left out.
+
+    In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
+
+    The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
+    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. `time` names
+    a column that may hold Unix times, whatever its name. A competition's `options` choose the size of images.
+
+    Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
+    """
+    if isinstance(path, Path) and is_image_folder(path):
+        if dropped:
+            raise refuse("a folder of images or text files has no columns to drop", path=path)
+        return recognize_folder(path).load_folder(path, options)
+    if target is None:
+        raise refuse("name the column to predict with --target")
+    return read_table(path, target, Request([target, *texts, *kept], dropped), decimal=decimal, texts=texts, time=time)
 
 
-def _validate_sentence_options(table: Table, options: Options) -> None:
-    if table.text is None and options.tokenizer:
-        why = "a tokenizer is for a text file, or a table whose only input is a column of text: --drop the others"
-        raise Invalid(Reason.BAD_SETTING, why)
-    if table.text is not None and options.is_fixed:
-        why = f"sentences need a network that has enabled {OPEN_FORMAT}, and no --fixed-architecture"
-        raise Invalid(Reason.BAD_SETTING, why)
+def _takes_image_size(data: Path | Any) -> bool:
+    return isinstance(data, Path) and is_image_folder(data) and "image_size" in recognize_folder(data).options
 
 
 def _find_merged_groups(values: Array) -> str:

@@ -1,20 +1,10 @@
-"""Generates the training script of a project that accepts any architecture: LightGBM for a table, else torch."""
+"""The default training script of a project that accepts any architecture: a small torch network."""
 
 from math import prod
 from typing import Final
 
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.open_architecture import OpenArchitecture
-from zarathustra.formats.preprocessing import (
-    ImagePreprocessing,
-    RawPreprocessing,
-    SentencePreprocessing,
-    parse_preprocessing,
-)
-from zarathustra.formats.python_evaluator import is_python
-from zarathustra.starter_kit.pretrained_training import build_photo_script, build_sentence_script
 from zarathustra.starter_kit.scripts import VALIDATE, Script, Step, build_import_step, write_loss
-from zarathustra.starter_kit.table_training import build_table_script
 
 TORCH_IMPORTS: Final = """
 import time
@@ -66,26 +56,7 @@ print(f"the model is in {{project.save(model)}}")
 """
 
 
-def build_open_script(architecture: OpenArchitecture, evaluator: bytes, preprocessing: bytes) -> Script | None:
-    """Build the training script for a project that accepts any architecture.
-
-    Returns None unless the project has a JSON evaluator, one input of floats or sentences, and one flat output.
-    """
-    (item, *more_inputs), (shape, *more_outputs) = architecture.inputs, architecture.output_shapes
-    if is_python(evaluator) or more_inputs or more_outputs or len(shape) > 1:
-        return None
-    parsed = parse_evaluator(evaluator, architecture.engine)
-    metric, table = parsed.goals[0].definition, parse_preprocessing(preprocessing) if preprocessing else None
-    if item.is_integer:
-        return build_sentence_script(table, metric, item.id) if isinstance(table, SentencePreprocessing) else None
-    if isinstance(table, ImagePreprocessing) and table.is_raw:  # a submitted module gets pixels from 0 to 1
-        return build_photo_script(table, metric) or _build_torch_script(architecture, metric.name, " / 255")
-    if isinstance(table, RawPreprocessing) and parsed.data is not None:
-        return build_table_script(table, metric, rows=parsed.data.rows)
-    return None if metric.is_language_model else _build_torch_script(architecture, metric.name)
-
-
-def _build_torch_script(architecture: OpenArchitecture, metric: str, scale: str = "") -> Script:
+def build_torch_script(architecture: OpenArchitecture, metric: str, scale: str = "") -> Script:
     (item,), outputs = architecture.inputs, prod(architecture.output_shapes[0])
     layers = "".join(CONVOLUTION.format(channels=channels) for channels in (32, 64) if len(item.shape) == 3)
     model = TORCH_MODEL.replace("{layers}\n", layers).format(input=item.id, outputs=outputs, scale=scale)

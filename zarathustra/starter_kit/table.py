@@ -27,6 +27,7 @@ from zarathustra.formats.preprocessing import (
     CategoryColumn,
     NumberColumn,
     RawPreprocessing,
+    Supervised,
     TablePreprocessing,
     Tabular,
     join_dates,
@@ -53,6 +54,11 @@ def write_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
     table, arrays = parse_preprocessing(preprocessing), read_arrays(data)
     if not isinstance(table, Tabular):
         raise Invalid(Reason.BAD_DATA, "the data set is not a table")
+    return write_rows(table, arrays)
+
+
+def write_rows(table: Tabular, arrays: Mapping[str, Array]) -> dict[str, bytes]:
+    """Do what `write_table` does, with parsed files."""
     if not matches_data_set(table, arrays):
         raise Invalid(Reason.BAD_DATA, "the preprocessing file does not match the data set")
     if table.target.classes and not np.isin(arrays[TARGET], np.arange(len(table.target.classes))).all():
@@ -70,9 +76,9 @@ def matches_data_set(table: Tabular, arrays: Mapping[str, Array]) -> bool:
     return all(name in arrays and arrays[name].shape == shape for name, shape in shapes.items())
 
 
-def list_extra_columns(table: Tabular) -> dict[str, str]:
+def list_extra_columns(table: Supervised) -> dict[str, str]:
     """Return the names of the columns that are neither inputs nor targets, by the name of their tensor."""
-    names = {GROUP: table.group, WEIGHT: table.weight if isinstance(table, RawPreprocessing) else None}
+    names = {GROUP: table.group, WEIGHT: table.weight}
     return {tensor: name for tensor, name in names.items() if name is not None}
 
 

@@ -1,4 +1,4 @@
-"""Generates a project's training script, and the same code as a notebook.
+"""The steps of the training script and the notebook of a project with a fixed architecture.
 
 Both run as they are and write a file that can be submitted. With a hidden test set, they hold out a validation split;
 otherwise they sample data as the operators do. They are short because contributors are meant to change them.
@@ -8,27 +8,19 @@ from collections.abc import Iterable, Sequence
 from math import prod
 from typing import Final
 
-from zarathustra.core.types import ProjectId
-from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.goals import Goal
-from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
-from zarathustra.formats.python_evaluator import is_python
-from zarathustra.starter_kit.open_training import build_open_script
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.starter_kit.scripts import (
     MODEL,
     NOTEBOOK,
     SCRIPT,
-    Script,
     Step,
     build_import_step,
-    build_notebook,
-    build_script,
     write_loss,
 )
 
-__all__ = ["MODEL", "NOTEBOOK", "SCRIPT", "write_owner_script", "write_training"]
+__all__ = ["MODEL", "NOTEBOOK", "SCRIPT"]
 
 DECLARED_IMPORTS: Final = """
 import secrets
@@ -221,50 +213,13 @@ if FROM_BASELINE and best <= baseline:
 """
 
 
-def write_training(
-    project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
-) -> dict[str, bytes]:
-    """Generate a project's training script and notebook, by file name; empty if the project is not supported.
-
-    Raises Invalid if one of the project's files is malformed.
-    """
-    if (script := _choose_script(architecture, evaluator, preprocessing, "champion.safetensors")) is None:
-        return {}
-    tries, submits = ("would it win? This is free", "pays the bond and submits it")
-    if find_holdout(evaluator):
-        tries, submits = "checks the file; this is free", "enters it; brief.md has the options"
-    then = (
-        f"zarathustra submission dry-run {project_id} {MODEL}    # {tries}",
-        f"zarathustra submission submit {project_id} {MODEL}     # {submits}",
-    )
-    name = f"project {project_id}"
-    return {SCRIPT: build_script(name, script, then), NOTEBOOK: build_notebook(name, script, then)}
-
-
-def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: bytes = b"") -> bytes:
-    """Generate the training script for an unpublished project, whose baseline is `initial.safetensors`."""
-    script = _choose_script(architecture, evaluator, preprocessing, "initial.safetensors")
-    then = (
-        f"mv {MODEL} initial.safetensors    # if it is better: contributors then have to beat it",
-        "zarathustra project check .",
-    )
-    return b"" if script is None else build_script("this project", script, then)
-
-
-def _choose_script(architecture: bytes, evaluator: bytes, preprocessing: bytes, champion: str) -> Script | None:
-    if is_open_architecture(architecture):
-        return build_open_script(parse_open_architecture(architecture), evaluator, preprocessing)
-    return Script(build_steps(architecture, evaluator, champion=champion), write_settings(architecture, evaluator))
-
-
-def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
+def choose_settings(spec: ProjectSpec) -> str:
     """Return the source code that sets the training script's hyperparameters, chosen for the model's size."""
-    parsed = parse_architecture(architecture)
+    parsed = spec.fixed_architecture
     is_small = parsed.parameters < SMALL
-    has_holdout = find_holdout(evaluator) is not None
-    seconds = 300 if has_holdout and not is_small else 30
+    seconds = 300 if spec.is_competition and not is_small else 30
     settings = SETTINGS.format(folder="{folder}", seconds=seconds, rate=5e-3 if is_small else 1e-3).strip()
-    if has_holdout:
+    if spec.is_competition:
         # Only a model that trains in seconds can afford to start from scratch, which keeps the validation honest.
         is_text = any(one.is_integer for one in parsed.inputs)
         is_warm = bool(parsed.base_tensors) or is_text or not is_small
@@ -272,14 +227,13 @@ def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
     return settings + (f"\n{ONE_CORE}".rstrip() if is_small else "")
 
 
-def build_steps(architecture: bytes, evaluator: bytes, *, champion: str = "champion.safetensors") -> Sequence[Step]:
-    if find_holdout(evaluator):
-        return _build_holdout_steps(parse_architecture(architecture), evaluator, champion)
-    if is_python(evaluator):
+def list_steps(spec: ProjectSpec, champion: str) -> Sequence[Step]:
+    if spec.is_competition:
+        return _build_holdout_steps(spec.fixed_architecture, spec.evaluator.goals[0], champion)
+    if spec.has_python_evaluator:
         imports, judging = CODE_IMPORTS, Step("The owner's code computes the loss: see evaluator.py.", ASKING)
     else:
-        parsed = parse_architecture(architecture)
-        losses = write_losses(parsed, parse_evaluator(evaluator, parsed.engine).goals)
+        losses = write_losses(spec.fixed_architecture, spec.evaluator.goals)
         code = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
         imports, judging = DECLARED_IMPORTS, Step("Train on the same kind of samples as you are scored on.", code)
     return (
@@ -293,8 +247,7 @@ def build_steps(architecture: bytes, evaluator: bytes, *, champion: str = "champ
     )
 
 
-def _build_holdout_steps(architecture: Architecture, evaluator: bytes, baseline: str) -> Sequence[Step]:
-    (goal,) = parse_evaluator(evaluator, architecture.engine).goals
+def _build_holdout_steps(architecture: Architecture, goal: Goal, baseline: str) -> Sequence[Step]:
     loss = write_loss(goal.metric, prod(architecture.output_shapes[0]), "outputs", "targets")
     imports, score = "from zarathustra.scoring.holdout import score_rows\n", SCORE_OF_OUTPUTS
     if goal.definition.is_language_model:  # the logits of all rows would not fit in memory

@@ -50,7 +50,7 @@ def compute(job: Job) -> bytes:
 
         result = write_csv(job.content, job.preprocessing)
     else:
-        from zarathustra.scoring.onnx_export.export import export_model
+        from zarathustra.kinds.export import export_model
 
         model = read_model(parse_any_architecture(job.architecture), job.content, job.base)
         result = export_model(*model, parse_preprocessing(job.preprocessing) if job.preprocessing else None)

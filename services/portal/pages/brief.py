@@ -22,8 +22,8 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Periods
 from zarathustra.core.types import ProjectId
 from zarathustra.kinds.predictions import description as predictions
+from zarathustra.kinds.registry import find_guide
 from zarathustra.starter_kit.brief import Brief, write_brief
-from zarathustra.starter_kit.pretrained_training import find_guide
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from aiohttp.typedefs import Handler
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, respond
 from services.portal.derived.runner import Refusal, Runner
-from services.portal.derived.schema import TILE, Output, Preview
+from services.portal.derived.schema import Output
 from services.portal.pages.description import read_description
 from services.portal.pages.render import Renderer
 from services.portal.pages.server import HTML
@@ -24,6 +24,7 @@ from services.portal.schemas import DataSource, Project
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import encode_preprocessing
+from zarathustra.kinds.previews.schema import TILE, Preview
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter
 
 WAIT_SECONDS: Final = 8.0  # for a preview; after that the page comes without it

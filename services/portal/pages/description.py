@@ -14,7 +14,7 @@ from services.portal.schemas import Project
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import MAX_TEXT
 from zarathustra.formats.preprocessing import CategoryColumn, NumberColumn, TablePreprocessing, Target
-from zarathustra.starter_kit.problem import describe_problem
+from zarathustra.kinds.registry import get_kind
 
 MAX_CACHED: Final = 1_000
 NUMBER: Final = r"-?\d{1,20}(?:\.\d{1,20})?(?:e[+-]\d\d)?"
@@ -60,7 +60,7 @@ def write_description(parsed: Description) -> str:
     if parsed.target is None:
         return f"Predict the target from more than {len(parsed.formulas):,} columns."
     inputs = tuple(CategoryColumn(name, ()) for name, _ in parsed.formulas[:-1])
-    return describe_problem(TablePreprocessing(inputs, parsed.target))
+    return get_kind(TablePreprocessing(inputs, parsed.target)).describe_problem()
 
 
 def summarize(project: Project) -> str:

@@ -25,6 +25,7 @@ from tests.kit.media import write_rotated_photos
 from tools.models import fetch_sentences
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Stage
+from zarathustra.kinds.sentences.script import ENCODER
 from zarathustra.sdk.competitions.entering import Entrant, register
 from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
@@ -35,7 +36,6 @@ from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 from zarathustra.sdk.submissions.tickets import TicketFolder
-from zarathustra.starter_kit.pretrained_training import ENCODER
 
 pytestmark = pytest.mark.usefixtures("hub")
 

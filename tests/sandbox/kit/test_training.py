@@ -11,7 +11,8 @@ from tests.kit.paths import ROOT
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
-from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT, write_training
+from zarathustra.kinds.scripts import write_training
+from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT
 
 
 @pytest.mark.parametrize("example", ["square", "adapter", "transformer"])

@@ -29,7 +29,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.scoring.onnx_export.export import export_network, export_pipeline
+from zarathustra.kinds.export import export_network, export_pipeline
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

@@ -16,7 +16,7 @@ from zarathustra.formats.model_file import read_graph, read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_2_OPS, OPEN_OPERATIONS
-from zarathustra.scoring.onnx_export.export import export_network
+from zarathustra.kinds.export import export_network
 
 FORMATS = {"architecture/2": ARCHITECTURE_2_OPS, "architecture/3": frozenset(OPEN_OPERATIONS)}
 RANDOM = np.random.default_rng(0)

@@ -11,13 +11,13 @@ from tests.kit.media import build_reviews
 from tests.kit.onnx_models import predict
 from zarathustra.converters import import_model
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.sentences import fit_sentences
 from zarathustra.datasets.tokens import read_tokenizer
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture, Output, parse_open_architecture
 from zarathustra.formats.preprocessing import ImagePreprocessing, SentencePreprocessing, Target, apply_preprocessing
+from zarathustra.kinds.sentences.fitting import fit_sentences
+from zarathustra.kinds.sentences.script import ENCODER
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
-from zarathustra.starter_kit.pretrained_training import ENCODER
 
 pytestmark = pytest.mark.usefixtures("hub")
 

@@ -9,10 +9,11 @@ import pandas as pd
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.sources import Table, load_rows, load_table
+from zarathustra.datasets.sources import Table, load_rows
 from zarathustra.datasets.tables.cells import parse_dates, parse_numbers
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.csv_file import parse_csv
+from zarathustra.kinds.loading import load_table
 
 EPOCH = datetime(2000, 1, 1)
 WORDS = ["north", "None", "NA", "null", 'a 5" disk', '"quoted"', "a, b; c", "two\nlines", "Zürich", "007x", "a|b"]

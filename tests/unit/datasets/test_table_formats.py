@@ -19,8 +19,9 @@ from pyarrow import feather, parquet
 
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.containers import read_unpacked
-from zarathustra.datasets.sources import load_rows, load_table
+from zarathustra.datasets.sources import load_rows
 from zarathustra.datasets.tables.table import MAX_CELLS
+from zarathustra.kinds.loading import load_table
 
 ROWS = 60
 random = np.random.default_rng(0)

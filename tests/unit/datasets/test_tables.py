@@ -16,8 +16,9 @@ from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import compute_gain, mean_score
 from zarathustra.core.types import Ppm, Seed
-from zarathustra.datasets.features import Features, build_features
-from zarathustra.datasets.sources import load_table
+from zarathustra.datasets.features import Features
+from zarathustra.kinds.fitting import build_features
+from zarathustra.kinds.loading import load_table
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
 from zarathustra.sdk.projects.folder import load_artefacts

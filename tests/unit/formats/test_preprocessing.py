@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.features import build_features, fit_features
 from zarathustra.datasets.sources import Table
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.preprocessing import (
@@ -20,6 +19,7 @@ from zarathustra.formats.preprocessing import (
     list_features,
     parse_preprocessing,
 )
+from zarathustra.kinds.fitting import build_features, fit_features
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.templates.folders import create_from_data
 from zarathustra.sdk.templates.public_rows import build_start

@@ -16,9 +16,10 @@ from zarathustra.core.promotion import mean_score
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.kinds.scripts import write_training
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation.preflight import score_in_process
-from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT, write_training
+from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT
 
 VALIDATION_ROWS = TRAINING_ROWS // 5
 

@@ -30,8 +30,10 @@ from zarathustra.core.types import ProjectId
 from zarathustra.drafting.options import BASELINES, METRICS, Options
 from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.measures import Ceilings, format_number
-from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
+from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import DataLink
+from zarathustra.kinds.predictions.kind import PredictionKind
+from zarathustra.kinds.registry import KINDS
 from zarathustra.sdk.competitions.deadlines import parse_deadline
 from zarathustra.sdk.competitions.drafts import NOTHING, Draft
 from zarathustra.sdk.competitions.network_defaults import (
@@ -53,33 +55,11 @@ if TYPE_CHECKING:
     from zarathustra.sdk.templates.public_rows import Start
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
-SHARE_OPTIONS: Final = ("guaranteed", "full_gain")
-SCORING_OPTIONS: Final = ("metric", "positive_class", "weight", "other_targets")
+INHERITED_OPTIONS: Final = tuple(name for kind in KINDS.values() if kind is not PredictionKind for name in kind.options)
 COMPETITION_OPTIONS: Final = (
-    "deadline",
-    "prize",
-    "licence",
-    "is_invited",
-    "group",
-    "time",
-    *SCORING_OPTIONS,
-    "baseline",
-    "is_fixed",
-    "image_size",
+    *("deadline", "prize", "licence", "is_invited", "group", "time"),
+    *(name for name in INHERITED_OPTIONS if name not in (*COLUMN_OPTIONS, "tokenizer", "model")),
 )
-INHERITED_OPTIONS: Final = (
-    "target",
-    "has_classes",
-    "dropped",
-    "tokenizer",
-    "image_size",
-    *SCORING_OPTIONS,
-    "baseline",
-    "model",
-    "is_fixed",
-)
-PREDICTION_OPTIONS: Final = ("solution", "id_column", "links")
-MODEL_OPTIONS: Final = ("holdout", "after", "dropped", "tokenizer", "image_size", "baseline", "is_fixed")
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
     "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
@@ -285,18 +265,20 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
     """Raise a usage error for an option that would have no effect."""
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
     is_competition = bool(given.keys() & {"holdout", "after", "predictions"})
+    for_predictions = [name for name in PredictionKind.options if name not in INHERITED_OPTIONS]
+    for_models = ["holdout", "after", *(name for name in INHERITED_OPTIONS if name not in PredictionKind.options)]
     rules = (
-        ("predictions" not in given, PREDICTION_OPTIONS, "needs --predictions"),
+        ("predictions" not in given, for_predictions, "needs --predictions"),
         (not has_data, ("predictions",), "needs --data, the folder of files to publish"),
         ("solution" not in given, ("predictions",), "needs a --solution, the table of ids and hidden labels"),
-        ("predictions" in given, MODEL_OPTIONS, "cannot be combined with --predictions, where you split the data"),
+        ("predictions" in given, for_models, "cannot be combined with --predictions, where you split the data"),
         (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),
         (has_data, ("architecture", "has_code"), "cannot be combined with --data, which generates both"),
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
         (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),
         ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
         ("is_invited" not in given, ("entries",), "needs --invited"),
-        ("prize" not in given, SHARE_OPTIONS, "needs a --prize, such as '2 ETH'"),
+        ("prize" not in given, ("guaranteed", "full_gain"), "needs a --prize, such as '2 ETH'"),
         ("deadline" not in given, ("holdout", "after", "predictions"), "needs a --deadline, such as 2027-02-01"),
     )
     for applies, names, problem in rules:
@@ -306,9 +288,9 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
 
 def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
     """Build a project with public test rows from a data file, after warning the user that they will be public."""
-    from zarathustra.datasets.features import build_features
-    from zarathustra.datasets.sources import load_table
     from zarathustra.datasets.tokens import is_text_file
+    from zarathustra.kinds.fitting import build_features
+    from zarathustra.kinds.loading import load_table
     from zarathustra.sdk.templates.public_rows import build_default_title, build_start
     from zarathustra.sdk.templates.texts import build_text_start
 
@@ -369,7 +351,7 @@ def _init_competition(
 
 
 def _describe_models(draft: Draft, network: Network | None) -> str:
-    architecture = parse_any_architecture(draft.artefacts.architecture)
+    architecture = draft.artefacts.spec.architecture
     if isinstance(architecture, OpenArchitecture):
         return Ceilings(architecture.max_bytes, architecture.max_work).describe()
     why = f"; your network has not enabled {OPEN_FORMAT}" if network and not has_open_architectures(network) else ""
@@ -385,7 +367,7 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
         "files": sorted(map(str, folder.iterdir())),
         "test_set": str(locate_test_set(folder)),
         "data": draft.notes,
-        "is_open_architecture": is_open_architecture(draft.artefacts.architecture),
+        "is_open_architecture": draft.artefacts.spec.has_open_architecture,
         "metric": measure.name,
         "baseline": draft.validation.baseline,
         "validation": models,

@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import WriteFile, reserve_file
-from zarathustra.formats.preprocessing import SentencePreprocessing, Supervised, list_targets
+from zarathustra.formats.preprocessing import Supervised, list_targets
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.inference.streaming import write_predictions
@@ -69,18 +69,17 @@ def export(network: Network | None, project: str, output: Path, force: bool) -> 
     with _reserve_output_file(output, force) as write:
         predictor = _open_model(network, project)
         content, beside = predictor.to_onnx(), output.with_suffix(".tokenizer.json")
-        if predictor.tokenizer is not None:
+        if tokenizer := predictor.tokenizer:
             with _reserve_output_file(beside, force) as write_tokenizer:
-                write_tokenizer(predictor.tokenizer)
+                write_tokenizer(tokenizer)
         write(content)
-    if isinstance(predictor.preprocessing, SentencePreprocessing):
-        _print_to_stderr("wrote", f"{output}, which takes token ids and predicts {predictor.preprocessing.target.name}")
-        _print_to_stderr("wrote", f"{beside}, which turns sentences into those ids, padded and truncated")
-    elif isinstance(predictor.preprocessing, Supervised):
-        targets = ", ".join(list_targets(predictor.preprocessing))
-        _print_to_stderr("wrote", f"{output}, which takes raw inputs and predicts {targets}")
-    else:
+    if not isinstance(predictor.preprocessing, Supervised):
         _print_to_stderr("wrote", f"{output}, the model only, without preprocessing")
+        return
+    inputs, targets = "token ids" if tokenizer else "raw inputs", ", ".join(list_targets(predictor.preprocessing))
+    _print_to_stderr("wrote", f"{output}, which takes {inputs} and predicts {targets}")
+    if tokenizer:
+        _print_to_stderr("wrote", f"{beside}, which turns sentences into those ids, padded and truncated")
 
 
 def _reserve_output_file(path: Path, force: bool) -> AbstractContextManager[WriteFile]:

@@ -20,13 +20,13 @@ from zarathustra.drafting.baselines.network_training import (
     fit_linear,
     fit_mlp,
     has_classes,
+    predict_outputs,
     run_layers,
     to_named_tensors,
 )
 from zarathustra.drafting.baselines.networks import build_random_parameters, describe_network
-from zarathustra.drafting.baselines.objectives import fit_constant, prepare_target
+from zarathustra.drafting.baselines.objectives import choose_loss, fit_constant, prepare_target
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem
-from zarathustra.drafting.baselines.sklearn_models import choose_loss, predict_outputs
 from zarathustra.drafting.baselines.validation import BOOSTED, CONSTANT, LINEAR, MLP, Progress
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.metrics import Objective, get_metric

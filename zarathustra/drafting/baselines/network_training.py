@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from safetensors.numpy import save
@@ -159,3 +159,12 @@ def compute_loss(outputs: Array, targets: Array) -> float:
     if not has_classes(targets):
         return float(np.square(outputs[:, 0] - targets).mean())
     return float((np.logaddexp.reduce(outputs, axis=1) - outputs[np.arange(len(targets)), targets]).mean())
+
+
+def predict_outputs(model: Any, inputs: Array, outputs: int) -> Array:
+    """Return a model's values, or a logit for each of the project's classes: rows × outputs."""
+    if not hasattr(model, "classes_"):
+        return np.asarray(model.predict(inputs)).reshape(len(inputs), -1)
+    logits = np.full((len(inputs), outputs), ABSENT_LOGIT)
+    logits[:, model.classes_] = np.log(model.predict_proba(inputs).clip(1e-12))
+    return logits

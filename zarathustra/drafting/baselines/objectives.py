@@ -54,3 +54,8 @@ def fit_constant_value(metric: Metric, target: Array, weights: Array | None) -> 
         return float(np.quantile(values, 0.5, weights=weights, method="inverted_cdf"))
     mean = np.average(values, weights=weights)
     return float(np.expm1(mean) if metric.objective is Objective.SQUARED_LOG_ERROR else mean)
+
+
+def choose_loss(metric: str) -> str:
+    """Return scikit-learn's name for the loss with which to fit a regression metric."""
+    return "absolute_error" if get_metric(metric).objective in MEDIAN_OBJECTIVES else "squared_error"

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Protocol
 
 import numpy as np
 
@@ -52,6 +52,21 @@ class Problem:
             weights=None if self.weights is None else self.weights[rows],
             positive_class=self.positive_class,
         )
+
+
+class Candidates(Protocol):
+    """The models that are compared on a problem. The best of the `eligible` ones becomes the baseline."""
+
+    names: Sequence[str]
+    eligible: Sequence[str]
+    remark: str
+    max_validation_rows: int
+
+    def predict(self, name: str, training: Rows, validation: Rows) -> Array:
+        """Fit a candidate on the training rows, and return its outputs on the validation rows."""
+
+    def build_baseline(self, name: str, rows: Rows) -> bytes:
+        """Fit a candidate on these rows, and return its model file. Raises Invalid if it cannot be converted."""
 
 
 def find_scale(architecture: bytes) -> float:

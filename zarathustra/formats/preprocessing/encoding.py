@@ -93,8 +93,7 @@ def list_features(preprocessing: Tabular) -> list[str]:
 
 def list_targets(preprocessing: Supervised) -> list[str]:
     """Return the names of the columns to predict, in the order of a model's outputs."""
-    others = preprocessing.other_targets if isinstance(preprocessing, RawPreprocessing) else ()
-    return [preprocessing.target.name, *others]
+    return [preprocessing.target.name, *preprocessing.other_targets]
 
 
 def count_unseen(preprocessing: Tabular, columns: Columns) -> dict[str, int]:

@@ -93,8 +93,16 @@ class Target:
     scale: float = 1.0
 
 
+class _Roles:
+    """Defaults for the columns that are neither inputs nor the first target. Only tables can have them."""
+
+    group: str | None = None
+    weight: str | None = None
+    other_targets: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True)
-class TablePreprocessing:
+class TablePreprocessing(_Roles):
     """Preprocessing for a table: its input columns in feature order, and the training file's `decimal` mark.
 
     `group` names the column of anonymous group numbers, which contributors get for validation. It is not an input.
@@ -107,7 +115,7 @@ class TablePreprocessing:
 
 
 @dataclass(frozen=True)
-class RawPreprocessing:
+class RawPreprocessing(_Roles):
     """The input columns of a table whose models get unscaled values, and do their own preprocessing.
 
     Each column is one input element. A numeric target is not scaled either, and `other_targets` names further ones.
@@ -123,7 +131,7 @@ class RawPreprocessing:
 
 
 @dataclass(frozen=True)
-class ImagePreprocessing:
+class ImagePreprocessing(_Roles):
     """Preprocessing for images of `shape` (channels, height, width).
 
     A pixel becomes `(value − low) / (high − low)`, clipped to 0…1 and rounded to float16. Raw images are height ×
@@ -144,7 +152,7 @@ class ImagePreprocessing:
 
 
 @dataclass(frozen=True)
-class SentencePreprocessing:
+class SentencePreprocessing(_Roles):
     """Preprocessing for the text column `name`. Each text becomes `length` token ids, with `padding` on the right.
 
     `tokenizer` is the content of a Hugging Face `tokenizer.json`. A numeric target is not scaled. `rows` is the CID of

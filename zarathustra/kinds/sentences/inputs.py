@@ -1,16 +1,18 @@
-"""Reads the sentences to predict: from strings, a table, a file with one on each line, or a folder of text files."""
+"""Reads sentences for a fitted preprocessing: from strings, a table, the lines of a file, or a folder of files."""
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from zarathustra.datasets.sources import is_image_folder, load_rows
+from zarathustra.datasets.class_folders import list_parents
+from zarathustra.datasets.sources import Kind, is_image_folder, load_rows
+from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.table import fold_name
-from zarathustra.datasets.text_files import load_lines, load_text_files, read_text_file
 from zarathustra.datasets.tokens import is_text_file
 from zarathustra.formats.preprocessing import Columns, SentencePreprocessing
+from zarathustra.kinds.sentences.files import load_lines, load_text_files, read_text_file
 
 _FILE_NAME: Final = re.compile(r"(?i).*\.(csv|tsv|txt|jsonl?|parquet|feather|xlsx?|ods|gz|zip)")
 
@@ -33,6 +35,16 @@ def read_sentences(sentences: SentencePreprocessing, source: Any) -> tuple[Colum
     elif isinstance(source, list | tuple) or getattr(source, "ndim", None) == 1:  # also an array or a pandas Series
         source = {name: [None if text is None or text != text else str(text) for text in source]}  # noqa: PLR0124  (NaN)
     return load_rows(source, {name: "text"}), ()
+
+
+def read_labelled_sentences(
+    sentences: SentencePreprocessing, data: Path, types: Mapping[str, Kind], decimal: str | None
+) -> Columns:
+    """Read texts and their labels from a table, or from a folder with a subfolder for each class."""
+    if not is_image_folder(data):
+        return load_rows(data, {**types, sentences.name: "text"}, decimal=decimal or POINT)
+    texts, names = load_text_files(data)
+    return {sentences.name: texts, sentences.target.name: list_parents(data, names)}
 
 
 def _has_header(path: Path, column: str) -> bool:

@@ -6,8 +6,12 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import MAX_VALUES, is_mostly_unique, is_row_number
 from zarathustra.datasets.tables.table import Table, refuse, sample_row_mask
+from zarathustra.drafting.options import Options
+from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.preprocessing import Array, is_present
 
 SAMPLE_ROWS: Final = 2_000
@@ -98,3 +102,12 @@ def _is_useless(name: str, values: Array, *, is_date: bool = False) -> bool:
 
 def _join(names: Sequence[str]) -> str:
     return " and ".join(map(repr, names))
+
+
+def validate_sentence_options(table: Table, options: Options) -> None:
+    if table.text is None and options.tokenizer:
+        why = "a tokenizer is for a text file, or a table whose only input is a column of text: --drop the others"
+        raise Invalid(Reason.BAD_SETTING, why)
+    if table.text is not None and options.is_fixed:
+        why = f"sentences need a network that has enabled {OPEN_FORMAT}, and no --fixed-architecture"
+        raise Invalid(Reason.BAD_SETTING, why)

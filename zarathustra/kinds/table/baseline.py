@@ -18,20 +18,15 @@ from zarathustra.converters import import_model
 from zarathustra.converters.graph.arithmetic import to_value
 from zarathustra.converters.graph.builder import declare_input, write_model
 from zarathustra.datasets.features import Rows
-from zarathustra.drafting.baselines.calendar_columns import list_calendar_steps
-from zarathustra.drafting.baselines.network_training import THREADS
+from zarathustra.drafting.baselines.network_training import THREADS, predict_outputs
 from zarathustra.drafting.baselines.objectives import fit_constant, prepare_target
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem
-from zarathustra.drafting.baselines.sklearn_models import (
-    find_best_round,
-    fit_boosted_trees,
-    fit_linear_pipeline,
-    predict_outputs,
-)
 from zarathustra.drafting.baselines.validation import BOOSTED, CONSTANT, LINEAR, UNTUNED
 from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawColumn, RawPreprocessing
+from zarathustra.kinds.table.calendar_columns import list_calendar_steps
+from zarathustra.kinds.table.sklearn_models import find_best_round, fit_boosted_trees, fit_linear_pipeline
 from zarathustra.system.threads import count_cores, run_in_background
 
 # These limits keep `project init` to seconds for most tables, and to about two minutes for a million rows. A cell is
@@ -80,7 +75,7 @@ class TableCandidates:
             with self._train_ahead() if self._needs_most_rounds else nullcontext():
                 model = self._tune(training, validation)
         elif name == UNTUNED and self._can_train_ahead():
-            model = self._probe(training, validation)
+            model = self._fit_untuned(training, validation)
         else:
             model = self._fit(name, training)
         return predict_outputs(model, self._problem.inputs[validation], self._problem.outputs)
@@ -99,13 +94,12 @@ class TableCandidates:
             inputs, prepared = self._problem.inputs[rows], (self._prepare(column, rows) for column in columns)
             return self._combine([fit_linear_pipeline(self._table, inputs, y, weights=w) for y, w in prepared])
         if name == UNTUNED:
-            tunings = [{"max_iter": min(self._max_rounds, UNTUNED_ROUNDS)} for _ in columns]
-        else:  # more rows than in validation support more rounds
-            rounds = self._rounds or [self._max_rounds for _ in columns]  # no fold had two different targets
-            if self._final_trees and len(rows) == len(self._problem.targets):
-                return self._combine(list(map(self._keep_rounds, self._final_trees, rounds)))
-            growth = max(1, len(rows) / self.max_validation_rows) ** 0.5
-            tunings = [self._choose_tuning(min(self._max_rounds, ceil(growth * one))) for one in rounds]
+            return self._fit_untuned(rows)
+        rounds = self._rounds or [self._max_rounds for _ in columns]  # no fold had two different targets
+        if self._final_trees and len(rows) == len(self._problem.targets):
+            return self._combine(list(map(self._keep_rounds, self._final_trees, rounds)))
+        growth = max(1, len(rows) / self.max_validation_rows) ** 0.5  # more rows than in validation support more rounds
+        tunings = [self._choose_tuning(min(self._max_rounds, ceil(growth * one))) for one in rounds]
         return self._combine([self._add_calendar(self._fit_trees(one, rows, tunings[one])) for one in columns])
 
     @contextmanager
@@ -126,12 +120,13 @@ class TableCandidates:
         # A small table's fits mostly hold the GIL, and a sampled table's validation ends long before its final fit.
         return count_cores() > 1 and LARGE_TABLE < len(self._problem.targets) <= self.max_validation_rows
 
-    def _probe(self, training: Rows, validation: Rows) -> Any:
-        """Fit untuned boosting. If it improves up to its last rounds, the baseline will keep most of its own too."""
+    def _fit_untuned(self, training: Rows, validation: Rows | None = None) -> Any:
+        """Fit untuned boosting. If it improves on `validation` up to its last rounds, the baseline will do so too."""
         rounds, columns = min(self._max_rounds, UNTUNED_ROUNDS), range(len(self._targets))
         models = [self._fit_trees(column, training, {"max_iter": rounds}) for column in columns]
-        best = (self._find_best_round(models[column], column, validation) for column in columns)
-        self._needs_most_rounds = min(best) > LAST_ROUNDS * rounds
+        if validation is not None:
+            best = (self._find_best_round(models[column], column, validation) for column in columns)
+            self._needs_most_rounds = min(best) > LAST_ROUNDS * rounds
         return self._combine(list(map(self._add_calendar, models)))
 
     def _tune(self, training: Rows, validation: Rows) -> Any:

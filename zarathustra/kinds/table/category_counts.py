@@ -1,9 +1,13 @@
 """Counts the categories that reach a model as missing: unseen ones, and those such as "None" that pandas has lost."""
 
-from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Final
+import warnings
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
 
+from zarathustra.datasets.sources import is_parquet
 from zarathustra.formats.preprocessing import Columns, Tabular, count_unseen, is_present, list_labels, match_categories
 
 # The texts that `pandas.read_csv` and `read_excel` read as missing by default.
@@ -57,3 +61,15 @@ def count_categories(table: Tabular, columns: Columns) -> CategoryCounts:
         if markers and (match_categories(markers, values) < 0).all():
             suspects[column.name] = markers[0], int((~is_present(values)).sum())
     return CategoryCounts(len(columns[table.columns[0].name]), unseen, suspects)
+
+
+def check_categories(table: Tabular, columns: Columns, source: Any) -> tuple[Mapping[str, int], Sequence[str]]:
+    """Count each column's categories that reach the model as missing, and describe them."""
+    counts = count_categories(table, columns)
+    if not isinstance(source, Path):  # the command line prints its own warnings
+        for remark in counts.describe_lost():
+            warnings.warn(remark, stacklevel=4)
+    elif not is_parquet(source):  # pandas has not read this file
+        counts = replace(counts, suspects={})
+    lost = Counter({name: count for name, (_, count) in counts.suspects.items()})
+    return dict(Counter(counts.unseen) + lost), [*counts.describe_unseen(), *counts.describe_lost()]

@@ -8,12 +8,10 @@ from threadpoolctl import threadpool_limits
 
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Rows
-from zarathustra.drafting.baselines.linear_candidates import LinearCandidates
-from zarathustra.drafting.baselines.network_candidates import NetworkCandidates
 from zarathustra.drafting.baselines.network_training import THREADS, has_classes
 from zarathustra.drafting.baselines.networks import INPUT
 from zarathustra.drafting.baselines.objectives import fit_constant
-from zarathustra.drafting.baselines.problem import LARGE_TABLE, Problem, sample_rows
+from zarathustra.drafting.baselines.problem import LARGE_TABLE, Candidates, Problem, sample_rows
 from zarathustra.drafting.baselines.validation import (
     BOOSTED,
     CONSTANT,
@@ -26,18 +24,14 @@ from zarathustra.drafting.baselines.validation import (
 )
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Array, ImagePreprocessing, RawPreprocessing, SentencePreprocessing
-from zarathustra.kinds.images.baseline import ImagePatches
-from zarathustra.kinds.sentences.baseline import BagOfTokens
-from zarathustra.kinds.table.baseline import TableCandidates
+from zarathustra.formats.preprocessing import Array
+from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.engines import build_graph
 
 REFERENCES: Final = (CONSTANT, LINEAR, BOOSTED)
 OWN_REMARK: Final = "If your model was trained on these rows, its score is too good, and the estimates are too low."
 MAX_BOOSTED_CLASSES: Final = 20  # each class has its own trees
 MAX_OUTPUT_CELLS: Final = 20_000_000  # rows × classes; fitting holds several arrays of this size
-
-Candidates = TableCandidates | NetworkCandidates | LinearCandidates
 
 
 def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> tuple[bytes, Validation]:
@@ -47,7 +41,8 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
     a candidate cannot be converted, the next best takes its place, with a warning.
     """
     with threadpool_limits(THREADS):
-        models, rows = _choose_candidates(problem, progress), _choose_training_rows(problem)
+        models = get_kind(problem.preprocessing).build_candidates(problem, progress)
+        rows = _choose_training_rows(problem)
         runs = _cross_validate(problem, models, REFERENCES if is_linear else models.names, progress)
         ranked = sorted((name for name in models.eligible if name in runs), key=lambda name: -sum(runs[name]))
         name, *others = [LINEAR] if is_linear else ranked
@@ -68,7 +63,8 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
 def validate_references(problem: Problem, progress: Progress) -> Mapping[str, PseudoValues]:
     """Return the validation scores of the constant, linear and boosted models."""
     with threadpool_limits(THREADS):
-        return _cross_validate(problem, _choose_candidates(problem, progress), REFERENCES, progress)
+        models = get_kind(problem.preprocessing).build_candidates(problem, progress)
+        return _cross_validate(problem, models, REFERENCES, progress)
 
 
 def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Validation:
@@ -78,17 +74,6 @@ def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Va
     graph = build_graph(*read_model(parse_open_architecture(problem.architecture), model))
     (outputs,) = graph.run({INPUT: problem.inputs[rows]}).values()
     return Validation(len(rows), {**references, OWN: problem.score(outputs)}, OWN, OWN_REMARK)
-
-
-def _choose_candidates(problem: Problem, progress: Progress) -> Candidates:
-    table = problem.preprocessing
-    if isinstance(table, RawPreprocessing):
-        return TableCandidates(problem, table)
-    if isinstance(table, SentencePreprocessing):
-        return LinearCandidates(problem, BagOfTokens(problem, table))
-    if isinstance(table, ImagePreprocessing) and table.is_raw:
-        return LinearCandidates(problem, ImagePatches(problem))
-    return NetworkCandidates(problem, progress)
 
 
 def _choose_training_rows(problem: Problem) -> Rows:

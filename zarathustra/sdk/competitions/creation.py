@@ -1,4 +1,4 @@
-"""Builds a competition on a hidden test set from a table, sentences, images or a text."""
+"""Builds a competition on a hidden test set from the owner's data."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -7,7 +7,6 @@ from typing import Any, Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import take_rows
-from zarathustra.datasets.originals import attach_originals
 from zarathustra.datasets.sources import Table
 from zarathustra.datasets.splits import list_folds
 from zarathustra.datasets.tables.columns import CONVERTED_TO_UTC
@@ -17,10 +16,11 @@ from zarathustra.drafting.baselines.validation import require_useful_own_model, 
 from zarathustra.drafting.labels import Encoded, check_target_precision
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
-from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, Tabular, list_targets
+from zarathustra.formats.preprocessing import Array, Media, Supervised, list_targets
 from zarathustra.kinds.loading import load_table_and_split_keys
+from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.predictions.competition import build_prediction_parts
-from zarathustra.kinds.sentences.recognition import warn_about_unused_text
+from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.text.competition import build_text_parts
 from zarathustra.sdk.competitions.baseline import train_baseline, validate_own_model
 from zarathustra.sdk.competitions.drafts import Draft, build_draft
@@ -99,7 +99,7 @@ def _warn_about_misread_model(draft: Draft) -> Draft:
 
 
 def build_row_parts(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
-    """Build the files of a competition on a table, sentences or images. `keys` are the rows' groups or times."""
+    """Build the files of a competition on labelled rows. `keys` are the rows' groups or times."""
     layout = lay_out_within_limits(table, keys, options)
     fitted, training, evaluator = layout.preprocessing, layout.training, layout.evaluator
     notes = {**describe_inputs(layout.features), **_describe_labels(fitted), **layout.features.notes}
@@ -121,8 +121,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     warnings += [*validation.warnings, *warn_about_useless_baseline(validation)]
     warnings += [SEEN_TEST_SET] if layout.own_model else []
     warnings += [LOCAL_TIMES] if layout.own_model and CONVERTED_TO_UTC in notes else []
-    if isinstance(fitted, Tabular):
-        warnings += warn_about_unused_text(table, [table.target, *(column.name for column in fitted.columns)])
+    warnings += get_kind(fitted).check_unused(table)
     if training.stored_rows < len(training.targets):
         notes["operators' copy"] = f"the last {training.stored_rows:,} public images; contributors get all as files"
     attachments: dict[str, bytes] = {}
@@ -148,10 +147,10 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
 
 def _describe_labels(fitted: Supervised) -> dict[str, str]:
     notes = {}
-    if isinstance(fitted, RawPreprocessing) and fitted.other_targets:
+    if fitted.other_targets:
         notes["target"] = f"{len(list_targets(fitted))} numeric columns, whose scores are averaged"
-    if isinstance(fitted, RawPreprocessing) and fitted.weight:
+    if fitted.weight:
         notes["weights"] = f"each row counts by its {fitted.weight}, which is not an input"
-    if isinstance(fitted, Tabular) and fitted.group:
+    if fitted.group:
         notes["group numbers"] = f"contributors get them for validation, anonymized, in the column {fitted.group!r}"
     return notes

@@ -22,14 +22,12 @@ from zarathustra.formats.open_architecture import is_open_architecture
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
-    RawPreprocessing,
     Supervised,
-    Tabular,
     apply_preprocessing,
-    count_unseen,
     match_categories,
 )
 from zarathustra.formats.strict_json import encode_document
+from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 
 TEST_SET_IS: Final = "The hidden test set is"
@@ -52,10 +50,7 @@ def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[s
         if unknown := len(columns[target]) - len(known):
             notes["new classes"] = f"{format_count(unknown)} left out, for a class that no training row has"
             columns = take_rows(columns, known)
-    if isinstance(fitted, Tabular) and (unseen := count_unseen(fitted, columns)):
-        counts = ", ".join(f"{name} ({format_count(count)})" for name, count in unseen.items())
-        how = "count as missing" if isinstance(fitted, RawPreprocessing) else "are encoded as zeros"
-        notes["other values"] = f"new or rare categories in the test set {how}: {counts}"
+    notes |= get_kind(fitted).describe_unseen(columns)
     return attach_labels(apply_preprocessing(fitted, columns), fitted, columns, target)
 
 

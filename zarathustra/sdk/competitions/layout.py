@@ -9,15 +9,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.categories import list_categories
-from zarathustra.datasets.features import (
-    Features,
-    Rows,
-    drop_columns,
-    find_labelled_rows,
-    fit_features,
-    is_classification,
-    take_rows,
-)
+from zarathustra.datasets.features import Features, Rows, drop_columns, find_labelled_rows, is_classification, take_rows
 from zarathustra.datasets.sources import Table
 from zarathustra.datasets.splits import Split
 from zarathustra.datasets.tables.table import find_column, fold_name
@@ -41,14 +33,12 @@ from zarathustra.formats.open_architecture import Output
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
-    ImagePreprocessing,
-    RawPreprocessing,
-    SentencePreprocessing,
     Supervised,
-    Tabular,
     is_unscaled,
     match_categories,
 )
+from zarathustra.kinds.fitting import fit_features
+from zarathustra.kinds.registry import get_kind
 from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.templates.ceilings import (
     describe_open_architecture,
@@ -121,16 +111,11 @@ def _lay_out(table: Table, keys: Array | None, split: Split, options: Options, t
         extra_bytes=4 * (len(labels) + bool(options.group)),
         tokenizer=tokenizer,
     )
-    fitted, columns = cast(Supervised, features.preprocessing), dict(table.columns)
-    if isinstance(fitted, RawPreprocessing):
-        fitted = replace(fitted, weight=options.weight, other_targets=tuple(options.other_targets))
-    elif labels:
-        why = "--weight and several targets need a table on which any model can enter, without --fixed-architecture"
-        why += ". For sentences, use --predictions" * isinstance(fitted, SentencePreprocessing)
-        raise Invalid(Reason.BAD_SETTING, why)
-    if options.group and keys is not None and isinstance(fitted, Tabular):
-        fitted = replace(fitted, group=(group := choose_group_name(columns)))
-        columns[group] = number_groups(keys, np.concatenate([split.public, split.leaderboard, split.hidden]))
+    columns = dict(table.columns)
+    group = choose_group_name(columns) if options.group else None
+    fitted = get_kind(cast(Supervised, features.preprocessing)).add_roles(options, group)
+    if fitted.group and keys is not None:
+        columns[fitted.group] = number_groups(keys, np.concatenate([split.public, split.leaderboard, split.hidden]))
     needed = {
         name: values for name, values in columns.items() if name in (table.target, *labels) or name not in table.columns
     }
@@ -168,16 +153,12 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
     output = (
         Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), measure_target_scale(targets))
     )
-    if isinstance(fitted, SentencePreprocessing):
-        architecture = describe_pretrained_architecture(
-            Input(INPUT, shape, True, fitted.vocabulary), [output], options.formats
-        )
-    elif isinstance(fitted, ImagePreprocessing) and fitted.is_raw:
-        architecture = describe_pretrained_architecture(
-            Input(INPUT, shape, is_integer=False), [output], options.formats
-        )
+    kind = get_kind(fitted)
+    item = Input(INPUT, shape, kind.vocabulary > 0, kind.vocabulary)
+    if kind.has_pretrained_models:
+        architecture = describe_pretrained_architecture(item, [output], options.formats)
     else:
-        architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output], options.formats)
+        architecture = describe_open_architecture([item], [output], options.formats)
     if options.model is None:
         return architecture, b""
     options.progress("importing your model")

@@ -1,7 +1,7 @@
 """Builds a follow-up competition. The last winner becomes the baseline, and the old test set becomes training data."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -16,13 +16,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.datasets.categories import list_categories, list_input_categories
 from zarathustra.datasets.features import HEADER_BYTES, take_rows
-from zarathustra.datasets.images import load_images
-from zarathustra.datasets.originals import attach_originals, decode_rows, read_originals
-from zarathustra.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
-from zarathustra.datasets.tables.cells import POINT
-from zarathustra.datasets.text_files import load_text_files
+from zarathustra.datasets.sources import Kind
 from zarathustra.datasets.tokens import load_tokens
 from zarathustra.drafting.baselines.networks import INPUT, TARGET
 from zarathustra.drafting.baselines.validation import PseudoValues, Validation
@@ -30,35 +25,27 @@ from zarathustra.drafting.labels import Encoded, number_groups, select_complete_
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows
 from zarathustra.drafting.splitting import find_keys, split_rows
-from zarathustra.formats.architecture import EXACT
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
 from zarathustra.formats.metadata import ANNOUNCEMENT_LINK, set_link
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import (
     TEXT,
-    Array,
     Columns,
-    ImagePreprocessing,
     Media,
     PredictionFiles,
-    RawColumn,
-    RawPreprocessing,
-    SentencePreprocessing,
     Supervised,
-    Tabular,
     TextPreprocessing,
-    find_attachments,
     is_present,
     list_targets,
     match_categories,
     parse_preprocessing,
 )
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document, parse_object
-from zarathustra.formats.work import prepare_evaluator
+from zarathustra.kinds.originals import attach_originals
+from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.text.baseline import validate_counts
 from zarathustra.kinds.text.competition import check_text_overlap, split_text
 from zarathustra.kinds.text.model import encode_text
@@ -121,7 +108,7 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
     architecture, champion, evaluator, metadata, data, base = (found.get(name, b"") for name in names)
     preprocessing = found.get(files.PREPROCESSING, b"")
-    attached = {name: found[name] for name in find_attachments(preprocessing)}
+    attached = {name: found[name] for name in ProjectSpec(preprocessing=preprocessing).attachments}
     data = await append_leaderboard_rows(reader, project_id, data)
     artefacts = Artefacts(architecture, champion, evaluator, metadata, data, base, preprocessing, attachments=attached)
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
@@ -162,10 +149,7 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     known, target = _concatenate_rows(old, released), fitted.target.name
     columns, notes = dict(_load_columns(fitted, data, options)), dict[str, str]()
     rows = np.flatnonzero(is_present(columns[target]))
-    if isinstance(fitted, RawPreprocessing):
-        rows = select_complete_rows(
-            columns, rows, other_targets=fitted.other_targets, weight=fitted.weight, notes=notes
-        )
+    rows = select_complete_rows(columns, rows, other_targets=fitted.other_targets, weight=fitted.weight, notes=notes)
     capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
     keys = find_keys(columns, target, options)
@@ -175,14 +159,13 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     seed = choose_seed(labels, columns, has_classes=bool(fitted.target.classes))
     split = split_rows(rows, keys, options, classes=None, most=allowed, is_first=False, outputs=outputs, seed=seed)
     notes |= split.notes
-    if isinstance(fitted, Tabular) and fitted.group:  # without --group, each new row is a group of its own
+    if fitted.group:  # without --group, each new row is a group of its own
         groups = keys if options.group and keys is not None else np.arange(len(columns[target]))
         first = int(np.max(known.extras.get(GROUP, 0))) + 1
         ordered = np.concatenate([split.public, split.leaderboard, split.hidden])
         columns[fitted.group] = number_groups(groups, ordered, first=first)
     public = take_rows(columns, split.public[-capacity:])
-    if isinstance(fitted, RawPreprocessing):
-        fitted = replace(fitted, columns=tuple(_add_categories(one, public[one.name]) for one in fitted.columns))
+    fitted = get_kind(fitted).extend(public)
     hidden = encode_rows(fitted, take_rows(columns, split.hidden), target, notes)
     training = _concatenate_rows(known, encode_rows(fitted, public, target, {}))
     if len(training.targets) > capacity:
@@ -214,20 +197,12 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
 def _extend_originals(
     last: FinishedRound, fitted: Media, released: Encoded, new: Columns
 ) -> tuple[Media, dict[str, bytes]]:
-    """Pack the last round's public sentences or images, its test set and the new public rows into one file."""
-    parts = [read_originals(fitted, content) for content in last.artefacts.attachments.values()]
-    parts += [decode_rows(fitted, released.inputs, released.targets), new]
+    """Pack the last round's public rows, its test set and the new public rows into one file."""
+    kind = get_kind(fitted)
+    parts = [kind.unpack(content) for content in last.artefacts.attachments.values()]
+    parts += [kind.decode_rows(released.inputs, released.targets), new]
     columns = {name: np.concatenate([part[name] for part in parts]) for name in (fitted.name, fitted.target.name)}
     return attach_originals(fitted, columns, fitted.target.name)
-
-
-def _add_categories(column: RawColumn, values: Array) -> RawColumn:
-    """Append a column's new categories. Existing ones keep their integer codes, which the previous winner relies on."""
-    if not column.categories:
-        return column
-    new = values[is_present(values) & (match_categories(column.categories, values) < 0)]
-    added = list_categories(new[new == np.rint(new)]) if column.is_numeric else list_input_categories(new)
-    return replace(column, categories=column.categories + added)
 
 
 def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:
@@ -244,7 +219,7 @@ def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, 
     public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
     public = np.concatenate([old[TEXT], released[TEXT], public])
     training, test_set = encode_text(fitted, public, tokenizer), encode_text(fitted, hidden)
-    unit = parse_evaluator(last.artefacts.evaluator, EXACT).goals[0].unit
+    unit = last.artefacts.spec.evaluator.goals[0].unit
     references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
     return Parts(
         **_inherit_from_last_round(last, references, options),
@@ -279,11 +254,9 @@ def _score_last_best_model(last: FinishedRound, references: Mapping[str, PseudoV
     """Score the previous competition's best model on its test set, and add that to the reference models' scores."""
     name, old = "last winner" if last.has_winner else "last baseline", last.artefacts
     options.progress(f"validating: {name}")
-    architecture = parse_any_architecture(old.architecture)
+    architecture = old.spec.architecture
     model, tensors = read_model(architecture, old.parameters, old.base)
-    run = score_blocks(
-        model, build_graph(model, tensors), prepare_evaluator(architecture, old.evaluator, last.test_set, BLOCKS)
-    )
+    run = score_blocks(model, build_graph(model, tensors), old.spec.load_evaluator(last.test_set, BLOCKS))
     return Validation(last.evaluator["holdout"]["rows"], {**references, name: run.scores}, name, REMARK)
 
 
@@ -306,40 +279,20 @@ def _unknown_data_set_error() -> Invalid:
 
 def _load_columns(fitted: Supervised, data: Path, options: Options) -> Columns:
     """Read the inputs, the target and the --group or --time column, with the types that they had in training."""
-    target = fitted.target
-    kinds: dict[str, Kind] = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}
-    if isinstance(fitted, ImagePreprocessing):
-        if not is_image_folder(data):
-            return load_rows(data, {**kinds, fitted.name: "number"})
-        channels, height, width = fitted.shape
-        pixels, names = load_images(data, (width, height), "L" if channels == 1 else "RGB")
-        return {fitted.name: pixels, target.name: _list_parents(data, names)}
-    if isinstance(fitted, SentencePreprocessing):
-        if is_image_folder(data):
-            texts, names = load_text_files(data)
-            return {fitted.name: texts, target.name: _list_parents(data, names)}
-        kinds[fitted.name] = "text"
-    if isinstance(fitted, RawPreprocessing):
-        kinds |= dict.fromkeys((*fitted.other_targets, *filter(None, [fitted.weight])), "number")
+    target, kind = fitted.target, get_kind(fitted)
+    types: dict[str, Kind] = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}
+    types |= dict.fromkeys((*fitted.other_targets, *filter(None, [fitted.weight])), "number")
 
     def read(extra: Mapping[str, Kind]) -> Columns:
-        if isinstance(fitted, SentencePreprocessing):
-            return load_rows(data, {**extra, **kinds}, decimal=options.decimal or POINT)
-        return load_fitted_rows(data, fitted, {**extra, **kinds}, decimal=options.decimal)
+        return kind.read_labelled(data, {**extra, **types}, options.decimal)
 
-    names = [target.name, *(column.name for column in fitted.columns)] if isinstance(fitted, Tabular) else list(kinds)
     key = options.group or options.time
-    if key is None or key.casefold() in map(str.casefold, names):
+    if key is None or key.casefold() in map(str.casefold, [target.name, *kind.input_names]):
         return read({})
     if options.time:
         with suppress(Invalid):
             return read({key: "number"})
     return read({key: "date" if options.time else "text"})
-
-
-def _list_parents(folder: Path, names: Sequence[str]) -> Array:
-    """Return the class of each file below a folder, which is the name of the folder that it is in."""
-    return np.array([(folder / name).parent.name for name in names], object)
 
 
 def _is_number(text: str) -> bool:

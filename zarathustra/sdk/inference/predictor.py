@@ -1,46 +1,30 @@
 """`Predictor`: runs a project's model on raw rows, with the project's preprocessing."""
 
 import re
-import warnings
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from math import prod
-from os import PathLike
-from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.images import load_images
-from zarathustra.datasets.sources import is_parquet, load_fitted_rows, load_rows
 from zarathustra.exact.rows import compute_softmax
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import (
     Columns,
-    ImagePreprocessing,
     Preprocessing,
-    SentencePreprocessing,
     Supervised,
-    Tabular,
-    TextPreprocessing,
     apply_preprocessing,
     decode_target,
-    list_features,
     list_targets,
 )
-from zarathustra.kinds.sentences.export import export_tokenizer
-from zarathustra.kinds.sentences.inputs import read_sentences
-from zarathustra.kinds.table.category_counts import count_categories
+from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.engines import Graph, build_graph
-
-ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
-IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
 
 
 @dataclass(frozen=True)
@@ -117,7 +101,7 @@ class Predictor:
     @property
     def tokenizer(self) -> str | None:
         """The `tokenizer.json` of a model of sentences, which treats raw text as `predict` does; else None."""
-        return export_tokenizer(self.preprocessing) if isinstance(self.preprocessing, SentencePreprocessing) else None
+        return get_kind(self.preprocessing).export_tokenizer()
 
     def predict(self, rows: Any) -> Predictions:
         """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.
@@ -133,20 +117,7 @@ class Predictor:
                 preprocessing file.
         """
         preprocessing = self._require_preprocessing()
-        source = Path(rows) if isinstance(rows, str | PathLike) else rows
-        files: Sequence[str] = ()
-        unseen: Mapping[str, int] = {}
-        remarks: Sequence[str] = ()
-        columns: Columns
-        if isinstance(preprocessing, Tabular):
-            columns = load_fitted_rows(source, preprocessing)
-            unseen, remarks = _check_categories(preprocessing, columns, source)
-        elif isinstance(preprocessing, SentencePreprocessing):
-            columns, files = read_sentences(preprocessing, rows)
-            remarks = _check_texts(preprocessing.name, columns[preprocessing.name])
-        else:
-            columns, files = _read_images(preprocessing, source)
-
+        columns, files, unseen, remarks = get_kind(preprocessing).read_inputs(rows)
         found = predict_columns(build_graph(self.architecture, self.tensors), self.architecture, preprocessing, columns)
         return replace(found, files=files, unseen=unseen, warnings=remarks)
 
@@ -155,17 +126,14 @@ class Predictor:
 
         A model of sentences takes `input_ids`, which its `tokenizer` produces.
         """
-        from zarathustra.scoring.onnx_export.export import export_model
+        from zarathustra.kinds.export import export_model
 
         return export_model(self.architecture, self.tensors, self.preprocessing)
 
     def _require_preprocessing(self) -> Supervised:
         if isinstance(self.preprocessing, Supervised):
             return self.preprocessing
-        if isinstance(self.preprocessing, TextPreprocessing):
-            cause = "this is a language model, which has no target column to predict"
-        else:
-            cause = "this project has no preprocessing.json, so raw rows cannot be turned into the model's inputs"
+        cause = get_kind(self.preprocessing).prediction_error
         raise Invalid(Reason.BAD_DATA, f"{cause}; `zarathustra project export` writes its network as ONNX")
 
 
@@ -187,31 +155,10 @@ def predict_columns(
     return Predictions(target.name, decode_target(target, logits), probabilities)
 
 
-def _check_categories(table: Tabular, columns: Columns, source: Any) -> tuple[Mapping[str, int], Sequence[str]]:
-    """Count each column's categories that reach the model as missing, and describe them."""
-    counts = count_categories(table, columns)
-    if not isinstance(source, Path):  # the command line prints its own warnings
-        for remark in counts.describe_lost():
-            warnings.warn(remark, stacklevel=3)
-    elif not is_parquet(source):  # pandas has not read this file
-        counts = replace(counts, suspects={})
-    lost = Counter({name: count for name, (_, count) in counts.suspects.items()})
-    return dict(Counter(counts.unseen) + lost), [*counts.describe_unseen(), *counts.describe_lost()]
-
-
-def _check_texts(name: str, texts: NDArray[Any]) -> Sequence[str]:
-    empty = sum(not text for text in texts.tolist())
-    return [f"{name}: {empty} of {len(texts)} rows have no text"] if empty else []
-
-
 def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Supervised) -> None:
-    shape: tuple[int, ...]
-    if isinstance(preprocessing, Tabular):
-        shape = (len(list_features(preprocessing)),)
-    else:
-        shape = preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (preprocessing.length,)
-    tokens = preprocessing.vocabulary if isinstance(preprocessing, SentencePreprocessing) else 0
-    if [(one.shape, one.is_integer and one.num_values) for one in architecture.inputs] != [(shape, tokens)]:
+    kind = get_kind(preprocessing)
+    shape = kind.input_shape
+    if [(one.shape, one.is_integer and one.num_values) for one in architecture.inputs] != [(shape, kind.vocabulary)]:
         message = "the architecture does not take the input that preprocessing.json describes"
         raise Invalid(Reason.BAD_SHAPE, message, found=[one.shape for one in architecture.inputs], expected=shape)
     classes = len(preprocessing.target.classes)
@@ -220,20 +167,3 @@ def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Sup
     if sizes != [expected] and (sizes, classes) != ([1], 2):  # as in the metrics, two classes may share one logit
         message = "the architecture's output does not fit the target that preprocessing.json describes"
         raise Invalid(Reason.BAD_SHAPE, message, found=sizes, expected=expected)
-
-
-def _read_images(images: ImagePreprocessing, source: Any) -> tuple[Columns, Sequence[str]]:
-    """Return the pixels as the only column, and the names of the files that they were read from."""
-    if isinstance(source, np.ndarray):
-        return {images.name: source}, ()
-    if isinstance(source, list | tuple):
-        source = [Path(one) for one in source]
-    elif not isinstance(source, Path) or source.suffix.lower() in ARRAY_FILES:
-        return load_rows(source, {images.name: "number"}), ()
-    channels, height, width = images.shape
-    if (images.low, images.high) != (0, 255) or channels not in IMAGE_MODES:
-        message = f"the model was trained on arrays from {images.low:g} to {images.high:g}, not on image files"
-        raise Invalid(Reason.BAD_DATA, f"{message}: give it an .npz file with the array {images.name!r}")
-    pixels, files = load_images(source, (width, height), IMAGE_MODES[channels])
-    is_channels_first = pixels.ndim == 4 and not images.channels_last
-    return {images.name: pixels.transpose(0, 3, 1, 2) if is_channels_first else pixels}, files

@@ -24,8 +24,9 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYT
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
-from zarathustra.formats.preprocessing import SentencePreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.kinds.registry import get_kind
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.terms import parse_terms
@@ -38,7 +39,6 @@ DATA: Final = "data.safetensors"  # only if the evaluator names a data set
 BASE: Final = "base.safetensors"  # only if the architecture has a frozen base model
 METADATA: Final = "metadata.json"
 PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
-TOKENIZER: Final = "tokenizer.json"  # only for sentences: a copy of the one in the preprocessing file
 LEADERBOARD: Final = "leaderboard.safetensors"  # only if there is a public leaderboard: the inputs of its rows
 INITIAL: Final = "initial.safetensors"  # in the owner's folder: the baseline
 CHAMPION: Final = "champion.safetensors"  # in a pulled folder: the model to beat
@@ -160,12 +160,8 @@ def _list_leftovers(folder: Path) -> list[Path]:
 
 
 def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
-    """Return the training rows of a table, or the tokenizer of sentences, by file name. Others have no such file."""
+    """Return the files that the kind of data adds to a project's folder, such as a table's training rows, by name."""
     if data and preprocessing:
-        from zarathustra.starter_kit.table import write_table  # pyarrow is slow to import
-
-        with suppress(Invalid):  # images and texts have no table
-            if isinstance(parsed := parse_preprocessing(preprocessing), SentencePreprocessing):
-                return {TOKENIZER: parsed.tokenizer.encode()}
-            return write_table(data, preprocessing)
+        with suppress(Invalid):
+            return get_kind(parse_preprocessing(preprocessing)).build_starter_files(data)
     return {}

@@ -22,6 +22,7 @@ from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.metrics import Task
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
+from zarathustra.kinds.scripts import write_owner_script
 from zarathustra.legacy.engine_choice import choose_engine
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import count_attempt_blocks
@@ -49,7 +50,7 @@ from zarathustra.sdk.projects.prizes import Prize
 from zarathustra.sdk.projects.significance import add_significance_level
 from zarathustra.sdk.projects.terms import set_terms
 from zarathustra.sdk.templates.ceilings import fit_example_terms, import_for_generated_data
-from zarathustra.starter_kit.training import SCRIPT, write_owner_script
+from zarathustra.starter_kit.training import SCRIPT
 from zarathustra.system.atomic_files import PRIVATE, create_file
 
 EXACT_TOLERANCE: Final = b"tolerance = 0         # operators find the same scores to the last digit\n"

@@ -12,7 +12,7 @@ from safetensors.numpy import load, save
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, Micro
-from zarathustra.datasets.features import Features, format_count
+from zarathustra.datasets.features import Features
 from zarathustra.datasets.sources import Table
 from zarathustra.drafting.baselines.networks import INPUT, OUTPUT, TARGET, build_random_parameters, describe_network
 from zarathustra.drafting.titles import build_title
@@ -22,11 +22,11 @@ from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
-from zarathustra.formats.preprocessing import RawPreprocessing, SentencePreprocessing, encode_preprocessing
+from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.strict_json import encode_document
+from zarathustra.kinds.registry import get_kind
 from zarathustra.sdk.evaluation.memorization import MAX_GAIN, measure_memorization
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.starter_kit.problem import describe_problem
 from zarathustra.store.unixfs import compute_cid
 
 ROUNDS: Final = (32, 16)  # evaluation rounds; a small table has only enough rows for 16
@@ -106,16 +106,7 @@ def describe_inputs(features: Features) -> dict[str, str]:
     """Return notes on the shape of the inputs and the kind of target."""
     shape, classes = features.inputs.shape[1:], len(features.classes)
     kind = f"{classes} classes" if classes else "numeric (add --classes if the numbers are labels)"
-    table = features.preprocessing
-    if isinstance(table, SentencePreprocessing):
-        return {"inputs": f"the text in {table.name}, as {table.length} tokens", "target": kind}
-    seconds = sum(one.part == "second" for one in table.columns) if isinstance(table, RawPreprocessing) else 0
-    inputs = (
-        format_count(shape[0] - seconds, "feature")
-        if len(shape) == 1
-        else f"{' × '.join(map(str, shape))} (channels, height, width)"
-    )
-    return {"inputs": inputs, "target": kind}
+    return {"inputs": get_kind(features.preprocessing).describe_inputs(shape), "target": kind}
 
 
 def build_default_title(table: Table, data: Path) -> str:
@@ -126,7 +117,7 @@ def build_default_title(table: Table, data: Path) -> str:
 def describe_project(features: Features, title: str, *, details: str = "") -> bytes:
     """Return metadata whose description states the problem, followed by a paragraph of `details`."""
     if features.preprocessing:
-        problem = describe_problem(features.preprocessing)
+        problem = get_kind(features.preprocessing).describe_problem()
     else:  # the description is then the only record of the columns' encoding
         problem = "\n".join(clean_text(f"{name}: {meaning}") for name, meaning in features.meanings.items())
     description = f"{problem}\n\n{details}".strip()

@@ -23,6 +23,8 @@ from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
+from zarathustra.kinds.registry import find_guide
+from zarathustra.kinds.scripts import write_training
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_artefacts, name_files
@@ -43,9 +45,7 @@ from zarathustra.starter_kit.brief import (
     write_competition_invitation,
     write_invitation,
 )
-from zarathustra.starter_kit.pretrained_training import find_guide
 from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
-from zarathustra.starter_kit.training import write_training
 
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive

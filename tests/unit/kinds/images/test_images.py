@@ -7,8 +7,8 @@ import pytest
 from PIL import Image
 
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.images import ORIENTATION, load_images
-from zarathustra.datasets.sources import load_table
+from zarathustra.kinds.images.files import ORIENTATION, load_images
+from zarathustra.kinds.loading import load_table
 
 BLOCKS = np.random.default_rng(0).integers(0, 256, (2, 3, 3), np.uint8)
 COLOUR = Image.fromarray(BLOCKS.repeat(8, 0).repeat(8, 1))  # 24 × 16, in flat blocks that survive JPEG

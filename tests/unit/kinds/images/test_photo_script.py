@@ -13,7 +13,7 @@ from PIL import Image, UnidentifiedImageError
 from zarathustra.formats.archives import build_archive
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import ImagePreprocessing, Target
-from zarathustra.starter_kit.pretrained_training import build_photo_script
+from zarathustra.kinds.images.script import build_photo_script
 
 
 def run_data_step(folder: Path, size: tuple[int, int], image_format: str) -> torch.Tensor:

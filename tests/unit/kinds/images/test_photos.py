@@ -19,8 +19,6 @@ from tests.kit.media import write_stripes
 from tests.kit.onnx_models import predict
 from zarathustra import Invalid, load_predictor
 from zarathustra.converters import import_model
-from zarathustra.datasets import originals
-from zarathustra.datasets.images import ORIENTATION, PhotoSize, load_images
 from zarathustra.drafting import labels
 from zarathustra.drafting.options import IMAGE_SIDES
 from zarathustra.drafting.parts import count_scorable_rows, describe_scoring
@@ -29,6 +27,8 @@ from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, is_open_architecture, parse_open_architecture
 from zarathustra.formats.preprocessing import ImagePreprocessing, Target
+from zarathustra.kinds import originals
+from zarathustra.kinds.images.files import ORIENTATION, PhotoSize, load_images
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.publishing.folders import load_project

@@ -23,13 +23,13 @@ from tests.kit.media import FILLER, MOODS, build_reviews
 from zarathustra import Invalid, OpenFolder, load_predictor
 from zarathustra.cli.owner.predict import export
 from zarathustra.converters.encoders import find_labels, validate_encoder
-from zarathustra.datasets.sentences import fit_sentences
-from zarathustra.datasets.sources import load_table
 from zarathustra.drafting.options import Secrets
 from zarathustra.drafting.parts import count_scorable_rows, describe_scoring
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output
 from zarathustra.formats.preprocessing import Target, encode_preprocessing, parse_preprocessing
+from zarathustra.kinds.loading import load_table
+from zarathustra.kinds.sentences.fitting import fit_sentences
 from zarathustra.kinds.sentences.recognition import select_sentences
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round

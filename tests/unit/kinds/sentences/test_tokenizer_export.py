@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from tokenizers import Tokenizer, decoders, models, normalizers, pre_tokenizers
 
-from zarathustra.datasets.sentences import fit_sentences
 from zarathustra.formats.preprocessing import Target, apply_preprocessing
 from zarathustra.kinds.sentences.export import export_tokenizer
+from zarathustra.kinds.sentences.fitting import fit_sentences
 from zarathustra.kinds.sentences.inputs import read_sentences
 
 SPACES = [chr(code) for code in range(0x3001) if chr(code).isspace()]

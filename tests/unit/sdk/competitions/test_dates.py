@@ -14,7 +14,7 @@ from sklearn.preprocessing import FunctionTransformer
 
 from tests.kit.table_competitions import TableCompetition, create
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.sources import load_fitted_rows, load_table
+from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.formats.preprocessing import (
     RawColumn,
     RawPreprocessing,
@@ -24,6 +24,7 @@ from zarathustra.formats.preprocessing import (
     join_dates,
     parse_preprocessing,
 )
+from zarathustra.kinds.loading import load_table
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.starter_kit.table import write_table
 

@@ -25,8 +25,8 @@ from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.kinds.export import export_network
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.onnx_export.export import export_network
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.network_defaults import check_architecture_support
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round

@@ -9,9 +9,9 @@ from PIL import Image
 
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.features import build_features, fit_features
-from zarathustra.datasets.sources import load_table
 from zarathustra.formats.preprocessing import encode_preprocessing, parse_preprocessing
+from zarathustra.kinds.fitting import build_features, fit_features
+from zarathustra.kinds.loading import load_table
 
 ROWS = 1_000
 random = np.random.default_rng(0)

@@ -12,8 +12,8 @@ from benchmarks.models.corners import Case
 from tests.kit.scoring.artefacts import architecture, node
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.kinds.export import export_network
 from zarathustra.legacy.exact_engine.graph import Graph
-from zarathustra.scoring.onnx_export.export import export_network
 from zarathustra.scoring.onnx_export.ops import EXPORTERS
 
 TRANSPOSED = {"in_channels": 2, "out_channels": 4, "kernel_size": 3}

@@ -10,9 +10,8 @@ from PIL import Image
 from pyarrow import parquet
 from safetensors.numpy import save
 
-from services.portal.derived.columns import MAX_LABEL
-from services.portal.derived.preview import MAX_COLUMNS, build_preview
-from services.portal.derived.schema import TILE, Bar, Job, Output, Preview
+from services.portal.derived.preview import build_preview
+from services.portal.derived.schema import Job, Output
 from tests.kit.scoring.artefacts import SQUARE, data_evaluator, evaluator
 from zarathustra.formats.preprocessing import (
     Array,
@@ -24,6 +23,9 @@ from zarathustra.formats.preprocessing import (
     Target,
     encode_preprocessing,
 )
+from zarathustra.kinds.previews.arrays import MAX_COLUMNS
+from zarathustra.kinds.previews.columns import MAX_LABEL
+from zarathustra.kinds.previews.schema import TILE, Bar, Preview
 
 PETS = Target("pet", ("cat", "dog"))
 

@@ -12,13 +12,13 @@ from sklearn.linear_model import LogisticRegression, Ridge, RidgeCV
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import MinMaxScaler, OneHotEncoder, StandardScaler
 
-from zarathustra.datasets.features import MAX_FREQUENT
-from zarathustra.drafting.baselines.calendar_columns import list_calendar_steps
-from zarathustra.drafting.baselines.network_training import ABSENT_LOGIT, has_classes
-from zarathustra.drafting.baselines.objectives import MEDIAN_OBJECTIVES
+from zarathustra.drafting.baselines.network_training import has_classes
+from zarathustra.drafting.baselines.objectives import MEDIAN_OBJECTIVES, choose_loss
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, RawPreprocessing
+from zarathustra.kinds.table.calendar_columns import list_calendar_steps
+from zarathustra.kinds.table.fitting import MAX_FREQUENT
 
 MAX_TREE_CATEGORIES: Final = 255  # scikit-learn's limit; rarer ones count as missing
 # scikit-learn's early stopping makes a stratified split, which fails on a class with one row.
@@ -50,11 +50,6 @@ def fit_boosted_trees(
     return HistGradientBoostingRegressor(loss=choose_loss(metric), **options).fit(
         inputs, targets, sample_weight=weights
     )
-
-
-def choose_loss(metric: str) -> str:
-    """Return scikit-learn's name for the loss with which to fit a regression metric."""
-    return "absolute_error" if get_metric(metric).objective in MEDIAN_OBJECTIVES else "squared_error"
 
 
 def find_best_round(model: Any, inputs: Array, targets: Array, *, metric: str, weights: Array | None = None) -> int:
@@ -104,15 +99,6 @@ class _Center(StandardScaler):  # type: ignore[misc]
         super().fit(inputs)
         self.mean_: Array = np.nan_to_num(self.mean_).astype(np.float32).astype(np.float64)
         return self
-
-
-def predict_outputs(model: Any, inputs: Array, outputs: int) -> Array:
-    """Return a model's values, or a logit for each of the project's classes: rows × outputs."""
-    if not hasattr(model, "classes_"):
-        return np.asarray(model.predict(inputs)).reshape(len(inputs), -1)
-    logits = np.full((len(inputs), outputs), ABSENT_LOGIT)
-    logits[:, model.classes_] = np.log(model.predict_proba(inputs).clip(1e-12))
-    return logits
 
 
 def _find_frequent_codes(codes: Array, most: int) -> Array:

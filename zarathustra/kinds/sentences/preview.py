@@ -4,11 +4,11 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from services.portal.derived.archives import read_parquet_head
-from services.portal.derived.columns import SAMPLE_ROWS, profile_numbers, profile_target, shorten
-from services.portal.derived.schema import Preview
-from services.portal.derived.texts import PASSAGE_LENGTH, load_decoder, replace_unprintable
 from zarathustra.formats.preprocessing import Array, SentencePreprocessing
+from zarathustra.kinds.previews.columns import SAMPLE_ROWS, profile_numbers, profile_target, shorten
+from zarathustra.kinds.previews.parquet import read_parquet_head
+from zarathustra.kinds.previews.schema import Preview
+from zarathustra.kinds.previews.tokens import PASSAGE_LENGTH, load_decoder, replace_unprintable
 from zarathustra.starter_kit.table import INPUT, TARGET
 
 

@@ -8,7 +8,7 @@ from zarathustra.datasets.tables.table import import_optional, refuse, sample_ro
 from zarathustra.datasets.tokens import check_by_decoding, disable_lossy_settings, load_tokenizer
 from zarathustra.formats.preprocessing import MAX_BYTES, Array, SentencePreprocessing, Target, is_present
 from zarathustra.formats.preprocessing.sentences import encode_batch
-from zarathustra.starter_kit.pretrained_training import ENCODER
+from zarathustra.kinds.sentences.script import ENCODER
 
 # An encoder's cost grows with the length, and the operators' compute budget then allows fewer test rows.
 LENGTHS: Final = range(16, 129, 8)

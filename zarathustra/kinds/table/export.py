@@ -1,111 +1,41 @@
-"""Export of a model to ONNX, with or without its preprocessing.
+"""A table's preprocessing as ONNX nodes."""
 
-The preprocessing nodes mirror `formats.preprocessing`; tests compare the two in ONNX Runtime.
-"""
-
-import json
 from collections.abc import Container, Sequence
 from itertools import groupby
-from math import prod
 from typing import Final
 from unicodedata import normalize
 
 import numpy as np
 
-from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import (
     DATE_ORIGIN,
     CategoryColumn,
     Column,
-    ImagePreprocessing,
     NumberColumn,
-    Preprocessing,
     RawColumn,
-    SentencePreprocessing,
-    Supervised,
     Tabular,
-    Target,
     fold_text,
     list_case_sensitive,
     list_labels,
-    list_targets,
     normalize_category,
 )
 from zarathustra.formats.preprocessing.dates import ROUNDING
 from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
-from zarathustra.scoring.onnx_export.ops import SAME, add_network
 
 DAY_SECONDS: Final = np.array(86_400.0)
 ORIGIN_SECONDS: Final = np.array(np.datetime64(DATE_ORIGIN, "s"), np.float64)
 # RE2 syntax for what `clean_text` treats as white space: separators, controls and changes of direction.
 SPACE: Final = r"[\p{Z}\p{Cc}\x{202a}-\x{202e}\x{2066}-\x{2069}]"
-IDS_INPUT: Final = "input_ids"
 PATTERN_CATEGORIES: Final = 64  # RE2 limits the size of a compiled pattern
 
 
-def export_model(architecture: Architecture, tensors: Tensors, preprocessing: Preprocessing | None) -> bytes:
-    """Return a model as an ONNX file, with the preprocessing of a table or images. Sentences enter as token ids."""
-    if isinstance(preprocessing, Supervised):
-        return export_pipeline(architecture, tensors, preprocessing)
-    return export_network(architecture, tensors)
+def list_dates(table: Tabular) -> list[str]:
+    """Return the names of the inputs that take Unix times."""
+    numbers = (one for one in table.columns if not isinstance(one, CategoryColumn))
+    return list(dict.fromkeys(one.name for one in numbers if one.date_order is not None))
 
 
-def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
-    """Return the bare network, with the architecture's own inputs and outputs."""
-    graph = GraphBuilder()
-    inputs = [
-        graph.add_input(one.id, np.int64 if one.is_integer else np.float32, one.shape) for one in architecture.inputs
-    ]
-    outputs = _add_model(graph, architecture, tensors, inputs)
-    for name, value, shape in zip(architecture.outputs, outputs, architecture.output_shapes, strict=True):
-        graph.add_output(name, value, np.float32, shape)
-    return graph.serialize({})
-
-
-def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing: Supervised) -> bytes:
-    """Return a model that takes raw columns, pixels or token ids, and returns the target in its unit or as a class.
-
-    A classifier also returns `probabilities`. The metadata property `classes` lists their order as JSON, and
-    `dates` lists the inputs of a table that take Unix times.
-    """
-    graph = GraphBuilder()
-    graph.scope, properties = "preprocessing", {}
-    if isinstance(preprocessing, Tabular):
-        numbers = (one for one in preprocessing.columns if not isinstance(one, CategoryColumn))
-        dates = dict.fromkeys(one.name for one in numbers if one.date_order is not None)
-        properties["dates"] = json.dumps(list(dates), ensure_ascii=False)
-        features = _add_table_preprocessing(graph, preprocessing)
-    elif isinstance(preprocessing, SentencePreprocessing):
-        doc = f"token ids, padded on the right with {preprocessing.padding}"
-        features = graph.add_input(IDS_INPUT, np.int64, [preprocessing.length], doc=doc)
-    else:
-        features = _add_image_preprocessing(graph, preprocessing)
-    (output,) = _add_model(graph, architecture, tensors, [features])
-
-    graph.scope = "postprocessing"
-    target, size = preprocessing.target, prod(architecture.output_shapes[0])
-    if not target.classes:
-        _add_regression_outputs(graph, preprocessing, output)
-        return graph.serialize(properties)
-    logits = graph.add("Reshape", output, [SAME, size])
-    _add_class_outputs(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
-    return graph.serialize({**properties, "classes": json.dumps(target.classes, ensure_ascii=False)})
-
-
-def _add_model(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: list[str]) -> list[str]:
-    """Append the model's own nodes to the ONNX graph.
-
-    As in scoring, an open architecture's outputs are clipped, and NaN becomes 0.
-    """
-    outputs = list(add_network(graph, architecture, tensors, inputs))
-    for position, bound in enumerate(architecture.output_bounds):
-        numbers = graph.add("Where", graph.add("IsNaN", outputs[position]), 0.0, outputs[position])
-        outputs[position] = graph.add("Clip", numbers, -bound, bound)
-    return outputs
-
-
-def _add_table_preprocessing(graph: GraphBuilder, table: Tabular) -> str:
+def add_table_preprocessing(graph: GraphBuilder, table: Tabular) -> str:
     inputs: dict[str, str] = {}
     for column in table.columns:
         if column.name not in inputs:
@@ -230,34 +160,3 @@ def _escape(character: str) -> str:
     if character == " ":
         return f"{SPACE}+"
     return character if character.isalnum() else rf"\x{{{ord(character):x}}}"
-
-
-def _add_image_preprocessing(graph: GraphBuilder, images: ImagePreprocessing) -> str:
-    channels, height, width = images.shape
-    doc = f"pixels from {images.low:g} to {images.high:g}"
-    if channels == 1:
-        pixels = graph.add("Unsqueeze", graph.add_input(images.name, np.float32, [height, width], doc=doc), [1])
-    elif images.channels_last:
-        pixels = graph.add_input(images.name, np.float32, [height, width, channels], doc=doc)
-        pixels = graph.add("Transpose", pixels, perm=[0, 3, 1, 2])
-    else:
-        pixels = graph.add_input(images.name, np.float32, images.shape, doc=doc)
-    if images.is_raw:
-        return graph.add("Round", graph.add("Clip", pixels, images.low, images.high))
-    scaled = graph.add("Div", graph.add("Sub", pixels, images.low), images.high - images.low)
-    return graph.cast(graph.cast(graph.add("Clip", scaled, 0.0, 1.0), np.float16), np.float32)
-
-
-def _add_regression_outputs(graph: GraphBuilder, preprocessing: Supervised, output: str) -> None:
-    target, names = preprocessing.target, list_targets(preprocessing)
-    values = graph.cast(graph.add("Reshape", output, [-1, len(names)]), np.float64)
-    values = graph.add("Add", graph.add("Mul", values, np.array(target.scale, float)), np.array(target.mean, float))
-    for position, name in enumerate(names):
-        graph.add_output(name, graph.add("Gather", values, np.array(position), axis=1), np.float64, doc="prediction")
-
-
-def _add_class_outputs(graph: GraphBuilder, target: Target, logits: str) -> None:
-    names = graph.add("Gather", np.array(target.classes, object), graph.add("ArgMax", logits, axis=1, keepdims=0))
-    graph.add_output(target.name, names, object, doc="most likely class")
-    probabilities = graph.add("Softmax", logits, axis=1)
-    graph.add_output("probabilities", probabilities, np.float32, [len(target.classes)], doc="one for each class")

@@ -1,21 +1,18 @@
 """Decodes the columns of a data set, and computes their statistics and histograms."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from math import ceil, log10
 from typing import Final
 
 import numpy as np
 
-from services.portal.derived.schema import Bar, Column
 from zarathustra.formats.preprocessing import (
     DATE_ORIGIN,
     Array,
-    CategoryColumn,
     NumberColumn,
-    RawColumn,
-    Tabular,
     Target,
 )
+from zarathustra.kinds.previews.schema import Bar, Column
 
 SAMPLE_ROWS: Final = 10
 BINS: Final = 20
@@ -25,35 +22,12 @@ MAX_LABEL: Final = 60  # characters
 MAX_DAYS: Final = 700_000  # from DATE_ORIGIN; other dates have no four-digit year
 
 
-def profile_table(table: Tabular, inputs: Array, *, is_approximate: bool) -> Iterator[Column]:
-    """Yield the input columns of a table, in their original units."""
-    start = 0
-    for column in table.columns:
-        features = inputs[:, start : start + len(column.features)]
-        start += len(column.features)
-        match column:
-            case CategoryColumn():
-                labels = (*column.categories, *filter(None, [column.reference]))
-                codes = np.where(features.any(axis=1), features.argmax(axis=1), len(column.categories))
-                yield profile_categories(column.name, codes, labels)
-            case RawColumn(part="second"):  # the preview shows a date without its time
-                pass
-            case RawColumn() if column.categories:
-                yield profile_categories(column.label, features[:, 0], column.categories)
-            case RawColumn():
-                yield profile_numbers(column.label, features[:, 0], is_date=column.date_order is not None)
-            case NumberColumn():
-                values = _unscale(features[:, 0], column, is_approximate=is_approximate)
-                is_date = column.date_order is not None
-                yield profile_numbers(column.features[0], values, is_date=is_date, is_imputed=True)
-
-
 def profile_target(target: Target, values: Array, *, is_approximate: bool) -> Column:
     """Return the target column, with class names or in its original unit."""
     if target.classes:
         return profile_categories(target.name, values, target.classes, is_target=True)
     if target != Target(target.name):
-        values = _unscale(values, target, is_approximate=is_approximate)
+        values = unscale(values, target, is_approximate=is_approximate)
     return profile_numbers(target.name, values, is_target=True)
 
 
@@ -103,7 +77,7 @@ def _build_histogram(values: Array, low: float, high: float, write: Callable[[fl
     return tuple(map(Bar, labels, counts.tolist()))
 
 
-def _unscale(values: Array, scaling: NumberColumn | Target, *, is_approximate: bool) -> Array:
+def unscale(values: Array, scaling: NumberColumn | Target, *, is_approximate: bool) -> Array:
     """Undo a standardization, and round away its error, so that 3 does not come back as 2.9999998."""
     error = 1e-5 * (abs(scaling.mean) + 4 * scaling.scale) if is_approximate else 2e-6 * scaling.scale
     return np.asarray(np.round(values.astype(np.float64) * scaling.scale + scaling.mean, -ceil(log10(error))) + 0.0)

@@ -11,10 +11,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files
 from zarathustra.datasets.containers import read_unpacked
-from zarathustra.datasets.images import IMAGE_ENDINGS
 from zarathustra.datasets.tables.csv_file import convert_to_utf8
 from zarathustra.datasets.tables.table import Table, clean_text, refuse
 from zarathustra.formats.preprocessing import TEXT, Array
+from zarathustra.kinds.images.files import IMAGE_ENDINGS
 
 ENDING: Final = ".txt"
 

@@ -1,0 +1,1 @@
+"""The parts of the portal's data preview that several kinds share."""

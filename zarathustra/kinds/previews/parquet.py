@@ -1,0 +1,20 @@
+"""Reads the first rows of an untrusted Parquet file."""
+
+from contextlib import suppress
+from io import BytesIO
+from typing import Final
+
+import pyarrow as pa
+from pyarrow import parquet
+
+MAX_COLUMNS: Final = 50
+
+
+def read_parquet_head(content: bytes, count: int) -> tuple[list[str], list[list[object]]]:
+    """Return the column names and the first rows of a Parquet file; nothing if it is malformed."""
+    with suppress(pa.ArrowException, OSError, StopIteration, ValueError, OverflowError):
+        file = parquet.ParquetFile(BytesIO(content))
+        names = file.schema_arrow.names[:MAX_COLUMNS]
+        batch = next(file.iter_batches(count, columns=names, use_threads=False))
+        return batch.schema.names, [list(row) for row in zip(*(one.to_pylist() for one in batch.columns), strict=True)]
+    return [], []

@@ -39,7 +39,7 @@ from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.datasets.sources import load_rows
-from zarathustra.drafting.baselines.networks import TARGET
+from zarathustra.drafting.tensors import TARGET
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model

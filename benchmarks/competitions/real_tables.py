@@ -33,13 +33,14 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.promotion import mean_score
 from zarathustra.datasets.sources import load_fitted_rows
 from zarathustra.drafting.baselines.network_training import has_classes
-from zarathustra.drafting.baselines.networks import INPUT, TARGET
 from zarathustra.drafting.baselines.problem import find_scale
 from zarathustra.drafting.baselines.validation import PseudoValues, score_outputs
 from zarathustra.drafting.options import Options
+from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_preprocessing
+from zarathustra.kinds.table.files import build_frame
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound
 from zarathustra.sdk.competitions.creation import Encoded, build_competition
@@ -48,7 +49,6 @@ from zarathustra.sdk.competitions.hidden_rows import encode_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.guarantees import compute_loss
 from zarathustra.sdk.projects.prizes import MAX_REWARD, choose_prize
-from zarathustra.starter_kit.table import build_frame
 
 # R package, table, target
 TABLES: Final = (

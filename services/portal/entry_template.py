@@ -17,12 +17,12 @@ from services.portal.projection.database import Database
 from services.portal.projection.reads.queries import find_project
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.evaluators.data_set import DTYPES
 from zarathustra.formats.open_architecture import MAX_OUTPUT
 from zarathustra.formats.spec import ProjectSpec, SpecFile
 from zarathustra.formats.tensor_file import find_shapes, read_tensors
 from zarathustra.kinds.predictions.description import choose_form, describe_columns, list_classes
-from zarathustra.starter_kit.table import INPUT
 from zarathustra.store.port import ArtefactReader
 
 MAX_TEMPLATES: Final = 16  # cached; most have 40 kB, but an owner can make one of 4 MB

@@ -12,7 +12,7 @@ from zarathustra.converters import import_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.starter_kit.table import build_frame
+from zarathustra.kinds.table.files import build_frame
 
 ROWS, TRAINING = 900, 600  # the later rows have categories and values that the model has not seen
 TEXTS = ["color", "clarity", "mine"]

@@ -10,7 +10,7 @@ from tests.kit.onnx_models import build_project, predict
 from zarathustra.converters import import_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.starter_kit.table import build_frame
+from zarathustra.kinds.table.files import build_frame
 
 ROWS, PUBLIC = 900, 600  # the converter never sees the later rows, whose dates lie in later years
 COLUMNS = (

@@ -15,7 +15,7 @@ from zarathustra.converters.tabular.features import Feature, compute_features
 from zarathustra.converters.tracing.symbols import locate
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawPreprocessing, Target
-from zarathustra.starter_kit.table import build_frame
+from zarathustra.kinds.table.files import build_frame
 
 Code = Callable[[Any], Any]
 

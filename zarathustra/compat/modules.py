@@ -219,7 +219,7 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.kit.open_training": "zarathustra.starter_kit.open_training",
     "zarathustra.kit.problem": "zarathustra.starter_kit.problem",
     "zarathustra.kit.scripts": "zarathustra.starter_kit.scripts",
-    "zarathustra.kit.table": "zarathustra.starter_kit.table",
+    "zarathustra.kit.table": "zarathustra.kinds.table.files",
     "zarathustra.kit.training": "zarathustra.starter_kit.training",
     "zarathustra.moved": "zarathustra.compat.hooks",
     "zarathustra.recursion_limit": "zarathustra.system.recursion_limit",
@@ -640,6 +640,7 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.signing.keystore_crypto": "zarathustra.compat.replaced",
     "zarathustra.sqlite_errors": "zarathustra.system.sqlite_errors",
     "zarathustra.starter_kit.predictions": "zarathustra.kinds.predictions.description",
+    "zarathustra.starter_kit.table": "zarathustra.kinds.table.files",
     "zarathustra.starter_kit.table_training": "zarathustra.kinds.table.script",
     "zarathustra.store.durable": "zarathustra.system.atomic_files",
 }

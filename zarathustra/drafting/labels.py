@@ -11,6 +11,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.data_file import DataFile
 from zarathustra.datasets.features import HEADER_BYTES, Rows, format_count
+from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.preprocessing import (
@@ -22,7 +23,6 @@ from zarathustra.formats.preprocessing import (
     is_unscaled,
     list_targets,
 )
-from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 
 NOTABLE_ROUNDING: Final = 1e-3  # of a target's standard deviation
 MAX_ROUNDING: Final = 0.25

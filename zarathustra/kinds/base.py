@@ -16,7 +16,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.drafting.baselines.networks import INPUT, TARGET
+from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import (

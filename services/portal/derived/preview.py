@@ -7,6 +7,7 @@ from math import prod
 from typing import Any, Final
 
 from services.portal.derived.schema import Job
+from zarathustra.drafting.tensors import TARGET
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
@@ -21,7 +22,6 @@ from zarathustra.kinds.previews.columns import shorten
 from zarathustra.kinds.previews.schema import Preview
 from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.text.preview import preview_text
-from zarathustra.starter_kit.table import TARGET
 
 MAX_TENSORS: Final = 16
 GENERATED_ROWS: Final = 4_096

@@ -5,7 +5,7 @@ from io import BytesIO
 import pyarrow as pa
 from pyarrow import compute, csv, parquet
 
-from zarathustra.starter_kit.table import CSV, FORMULA, write_table
+from zarathustra.kinds.table.files import CSV, FORMULA, write_table
 
 
 def write_csv(data: bytes, preprocessing: bytes) -> bytes:

@@ -42,7 +42,7 @@ def compute(job: Job) -> bytes:
 
         result = msgspec.msgpack.encode(build_preview(job))
     elif job.output is Output.TABLE:
-        from zarathustra.starter_kit.table import write_table
+        from zarathustra.kinds.table.files import write_table
 
         (result,) = write_table(job.content, job.preprocessing).values()
     elif job.output in (Output.CSV, Output.TEST_CSV):

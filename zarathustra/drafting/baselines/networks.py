@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 from safetensors.numpy import save
 
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.architecture import EXACT, FORMAT, parse_architecture
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.strict_json import encode_document
@@ -16,7 +17,7 @@ from zarathustra.formats.strict_json import encode_document
 HIDDEN: Final = 64
 COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
 CHANNELS: Final = (16, 32)  # output channels of each convolution
-INPUT, TARGET, OUTPUT = "x", "target", "y"
+OUTPUT: Final = "y"
 Layer = tuple[str, Mapping[str, int]]
 
 ONES: Final = ("weight", "running_var")  # 1-D tensors with these names belong to normalization layers, and start at 1

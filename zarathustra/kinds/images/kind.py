@@ -7,7 +7,7 @@ from math import prod
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from zarathustra.drafting.baselines.networks import TARGET
+from zarathustra.drafting.tensors import TARGET
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import (

@@ -24,6 +24,7 @@ from zarathustra.drafting.metric_choice import choose_scoring, put_positive_clas
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows, describe_scoring, measure_target_scale
 from zarathustra.drafting.splitting import describe_split, find_keys
+from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.drafting.titles import build_title
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
@@ -56,7 +57,6 @@ from zarathustra.kinds.predictions.public_tables import PublicTestTable, find_te
 from zarathustra.kinds.predictions.solution import PUBLIC, Solution, read_solution
 from zarathustra.kinds.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
 from zarathustra.scoring.holdout import OUT_OF_RANGE
-from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.store.unixfs import compute_cid
 
 OWN: Final = "your predictions"

@@ -4,6 +4,7 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.model_file import encode_model
@@ -12,7 +13,6 @@ from zarathustra.formats.open_architecture import Output, encode_open_architectu
 from zarathustra.formats.ops.operations import MAX_EMBEDDINGS
 from zarathustra.formats.preprocessing import Array, PredictionFiles
 from zarathustra.kinds.predictions.description import Form, choose_form
-from zarathustra.starter_kit.table import INPUT
 
 OUTPUT: Final = "y"
 MAX_ROWS: Final = MAX_EMBEDDINGS

@@ -4,12 +4,12 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.formats.preprocessing import Array, SentencePreprocessing
 from zarathustra.kinds.previews.columns import SAMPLE_ROWS, profile_numbers, profile_target, shorten
 from zarathustra.kinds.previews.parquet import read_parquet_head
 from zarathustra.kinds.previews.schema import Preview
 from zarathustra.kinds.previews.tokens import PASSAGE_LENGTH, load_decoder, replace_unprintable
-from zarathustra.starter_kit.table import INPUT, TARGET
 
 
 def preview_sentences(setup: SentencePreprocessing, arrays: Mapping[str, Array], table: bytes) -> Preview:

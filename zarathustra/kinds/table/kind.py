@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from zarathustra.drafting.baselines.networks import INPUT
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.open_architecture import OpenArchitecture
@@ -131,7 +131,7 @@ class TableKind(RowKind[Tabular]):
         return build_table_script(self._raw, evaluator.goals[0].definition, rows=evaluator.data.rows)
 
     def build_starter_files(self, data: bytes) -> dict[str, bytes]:
-        from zarathustra.starter_kit.table import write_rows
+        from zarathustra.kinds.table.files import write_rows
 
         return write_rows(self.fitted, read_arrays(data))
 

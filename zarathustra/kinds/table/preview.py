@@ -5,11 +5,12 @@ from itertools import islice
 
 import numpy as np
 
+from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.formats.preprocessing import Array, CategoryColumn, NumberColumn, RawColumn, RawPreprocessing, Tabular
 from zarathustra.kinds.previews.arrays import MAX_COLUMNS, Arrays
 from zarathustra.kinds.previews.columns import profile_categories, profile_numbers, profile_target, unscale
 from zarathustra.kinds.previews.schema import Column, Preview
-from zarathustra.starter_kit.table import CSV, INPUT, PARQUET, TARGET
+from zarathustra.kinds.table.files import CSV, PARQUET
 
 
 def preview_table(table: Tabular, arrays: Arrays, *, is_approximate: bool) -> Preview:

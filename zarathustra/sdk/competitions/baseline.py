@@ -9,7 +9,6 @@ from threadpoolctl import threadpool_limits
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.network_training import THREADS, has_classes
-from zarathustra.drafting.baselines.networks import INPUT
 from zarathustra.drafting.baselines.objectives import fit_constant
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, Candidates, Problem, sample_rows
 from zarathustra.drafting.baselines.validation import (
@@ -22,6 +21,7 @@ from zarathustra.drafting.baselines.validation import (
     PseudoValues,
     Validation,
 )
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array

@@ -15,6 +15,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.types import Micro
+from zarathustra.drafting.tensors import GROUP
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
@@ -23,7 +24,6 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.metrics import MICRO
 from zarathustra.scoring.rows import RowScorer
-from zarathustra.starter_kit.table import GROUP
 
 VARIATIONS: Final = 10_000
 CONFIDENCE: Final = 0.95

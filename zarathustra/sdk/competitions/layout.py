@@ -14,7 +14,7 @@ from zarathustra.datasets.sources import Table
 from zarathustra.datasets.splits import Split
 from zarathustra.datasets.tables.table import find_column, fold_name
 from zarathustra.datasets.tokens import read_tokenizer
-from zarathustra.drafting.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
+from zarathustra.drafting.baselines.networks import OUTPUT, describe_network
 from zarathustra.drafting.labels import (
     Encoded,
     attach_labels,
@@ -27,6 +27,7 @@ from zarathustra.drafting.metric_choice import choose_scoring
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import count_scorable_rows, describe_scoring, measure_target_scale
 from zarathustra.drafting.splitting import require_training_rows, split_rows
+from zarathustra.drafting.tensors import INPUT, TARGET, WEIGHT
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.holdout import MAX_ROWS
 from zarathustra.formats.open_architecture import Output
@@ -46,7 +47,6 @@ from zarathustra.sdk.templates.ceilings import (
     import_own_model,
 )
 from zarathustra.sdk.templates.folders import upgrade_engine
-from zarathustra.starter_kit.table import WEIGHT
 
 
 @dataclass(frozen=True)

@@ -19,12 +19,12 @@ from zarathustra.core.types import ProjectId
 from zarathustra.datasets.features import HEADER_BYTES, take_rows
 from zarathustra.datasets.sources import Kind
 from zarathustra.datasets.tokens import load_tokens
-from zarathustra.drafting.baselines.networks import INPUT, TARGET
 from zarathustra.drafting.baselines.validation import PseudoValues, Validation
 from zarathustra.drafting.labels import Encoded, number_groups, select_complete_rows, to_encoded
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows
 from zarathustra.drafting.splitting import find_keys, split_rows
+from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
 from zarathustra.formats.metadata import ANNOUNCEMENT_LINK, set_link
@@ -74,7 +74,6 @@ from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.templates.ceilings import upgrade_ops
 from zarathustra.sdk.templates.folders import upgrade_engine
-from zarathustra.starter_kit.table import GROUP, WEIGHT
 
 MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction
 REMARK: Final = "The validation rows are the last round's test set."

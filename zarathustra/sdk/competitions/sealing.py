@@ -12,6 +12,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.drafting.options import Secrets
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.files.arrays import decode_arrays, encode_data_set
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.metadata import LeaderboardSplit
@@ -19,7 +20,6 @@ from zarathustra.formats.preprocessing import Array
 from zarathustra.formats.release_key import find_key_pair
 from zarathustra.formats.tensor_file import add_metadata, read_metadata
 from zarathustra.sdk.projects.folder import locate_leaderboard_labels, locate_test_set
-from zarathustra.starter_kit.table import INPUT
 from zarathustra.store.unixfs import compute_cid
 
 SALT: Final = "salt"

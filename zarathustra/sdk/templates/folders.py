@@ -193,7 +193,7 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
         TERMS: terms,
         SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator, artefacts.preprocessing),
     }
-    if is_open_architecture(artefacts.architecture):
+    if artefacts.spec.has_open_architecture:
         files |= build_table(artefacts.data, artefacts.preprocessing)
     return {name: content for name, content in files.items() if content}
 

@@ -14,7 +14,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, Micro
 from zarathustra.datasets.features import Features
 from zarathustra.datasets.sources import Table
-from zarathustra.drafting.baselines.networks import INPUT, OUTPUT, TARGET, build_random_parameters, describe_network
+from zarathustra.drafting.baselines.networks import OUTPUT, build_random_parameters, describe_network
+from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.drafting.titles import build_title
 from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT

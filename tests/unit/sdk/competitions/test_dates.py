@@ -25,8 +25,8 @@ from zarathustra.formats.preprocessing import (
     parse_preprocessing,
 )
 from zarathustra.kinds.loading import load_table
+from zarathustra.kinds.table.files import write_table
 from zarathustra.sdk.evaluation.holdout import score_test_set
-from zarathustra.starter_kit.table import write_table
 
 ROWS = 1_200
 

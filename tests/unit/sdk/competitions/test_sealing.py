@@ -12,6 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.drafting.options import Secrets
 from zarathustra.drafting.splitting import split_rows
+from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.versions import OPT_IN_FORMATS
@@ -20,7 +21,6 @@ from zarathustra.sdk.competitions.sealing import unseal_leaderboard
 from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import NO_RELEASE_KEY, load_project
-from zarathustra.starter_kit.table import INPUT
 
 ROWS = 2_400
 RANDOM = np.random.default_rng(0)

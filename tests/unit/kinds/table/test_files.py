@@ -22,7 +22,7 @@ from zarathustra.formats.preprocessing import (
     encode_target,
     parse_preprocessing,
 )
-from zarathustra.starter_kit.table import build_frame, write_table
+from zarathustra.kinds.table.files import build_frame, write_table
 
 HOUSES = TablePreprocessing(
     (

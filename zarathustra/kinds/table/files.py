@@ -19,6 +19,7 @@ from pyarrow import csv, parquet
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.drafting.tensors import INPUT, TARGET, list_extra_columns
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.preprocessing import (
     DATE_ORIGIN,
@@ -27,7 +28,6 @@ from zarathustra.formats.preprocessing import (
     CategoryColumn,
     NumberColumn,
     RawPreprocessing,
-    Supervised,
     TablePreprocessing,
     Tabular,
     join_dates,
@@ -39,7 +39,6 @@ from zarathustra.formats.preprocessing import (
 )
 
 CSV, PARQUET = "train.csv", "train.parquet"
-INPUT, TARGET, GROUP, WEIGHT = "x", "target", "group", "weight"  # the tensors that `project init` writes
 PRECISION: Final = 2e-6  # of a standardized value in float32, with a margin
 MAX_LABEL_BYTES: Final = 2**30  # a hostile owner could repeat a huge category name in every row
 # Spreadsheets would run such a label as a formula, and labels come from the owner.
@@ -74,12 +73,6 @@ def matches_data_set(table: Tabular, arrays: Mapping[str, Array]) -> bool:
     shapes = {INPUT: (*rows, len(list_features(table))), TARGET: rows if count == 1 else (*rows, count)}
     shapes |= dict.fromkeys(list_extra_columns(table), rows)
     return all(name in arrays and arrays[name].shape == shape for name, shape in shapes.items())
-
-
-def list_extra_columns(table: Supervised) -> dict[str, str]:
-    """Return the names of the columns that are neither inputs nor targets, by the name of their tensor."""
-    names = {GROUP: table.group, WEIGHT: table.weight}
-    return {tensor: name for tensor, name in names.items() if name is not None}
 
 
 def build_frame(table: RawPreprocessing, inputs: Array) -> Any:

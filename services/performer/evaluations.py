@@ -78,5 +78,5 @@ class Evaluations:
                 assessment: Assessment = await self._assess(task, seed, gives_up_on_challenger=False)
         except ZarathustraError as error:
             return error
-        self.is_inexact = not assessment.is_exact
+        self.is_inexact = not assessment.is_reproducible
         return assessment

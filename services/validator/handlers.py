@@ -299,8 +299,10 @@ class Validator:
             return Decision(Answer.REJECT, error.reason)
         with self._seconds.time():
             ours = await self._assess(case)
-        is_exact = ours.is_exact and has_known_bound(report)
-        decision = decide(Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance, is_exact=is_exact)
+        is_reproducible = ours.is_reproducible and has_known_bound(report)
+        decision = decide(
+            Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance, is_reproducible=is_reproducible
+        )
         if decision.answer is Answer.APPROVE:
             await ports.inputs.keep_checked_files(task, ours)
         if decision.answer is not Answer.ABSTAIN:  # otherwise honest attesters of another release may have no result

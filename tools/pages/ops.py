@@ -134,7 +134,7 @@ def _describe_op(name: str, operation: Operation, shared: Mapping[str, ArgumentK
     computes = operation.meaning if is_alone else f"{quote(name)}: {operation.meaning}"
     # An op of two or three inputs says itself which they are.
     inputs = [f"2 to {operation.max_inputs} inputs"] if operation.max_inputs > 3 else []
-    engine = ["bit-exact engines only"] if operation.is_exact and name in OPERATIONS else []
+    engine = ["bit-exact engines only"] if operation.needs_bit_exact_engine and name in OPERATIONS else []
     return "; ".join([computes, *inputs, *_list_arguments("with ", own), *engine])
 
 

@@ -7,7 +7,7 @@ follow the hooks, so the wheel also has a `.pyi` stub for each old path of the S
 import sys
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from functools import partial, reduce, wraps
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
@@ -15,13 +15,15 @@ from types import FrameType, ModuleType
 from typing import Any, Final
 
 from zarathustra.compat.modules import MOVED, REPLACED_BY_PACKAGE
-from zarathustra.compat.names import RENAMED, RENAMED_METHODS
+from zarathustra.compat.names import RENAMED, RENAMED_ARGUMENTS, RENAMED_METHODS
 
 _OLD_PARENTS: Final = frozenset(old.rpartition(".")[0] for old in MOVED)
 _MODULES_WITH_OLD_NAMES: Final = frozenset(old.rpartition(".")[0] for old in RENAMED)
 _MODULES_WITH_OLD_METHODS: Final = frozenset(old.rsplit(".", 2)[0] for old in RENAMED_METHODS)
 _LISTED_PACKAGE: Final = "zarathustra.sdk"
-_PATCHED: Final = _MODULES_WITH_OLD_NAMES | _MODULES_WITH_OLD_METHODS | REPLACED_BY_PACKAGE.keys() | {_LISTED_PACKAGE}
+_PATCHED: Final = (
+    _MODULES_WITH_OLD_NAMES | _MODULES_WITH_OLD_METHODS | {*RENAMED_ARGUMENTS, *REPLACED_BY_PACKAGE, _LISTED_PACKAGE}
+)
 
 
 def keep_old_names() -> None:
@@ -71,6 +73,27 @@ class _PatchingLoader(SourceFileLoader):
             if owner == module.__name__:
                 cls = getattr(module, class_name)
                 setattr(cls, method, vars(cls)[new])
+        for path, old, new in RENAMED_ARGUMENTS.get(module.__name__, ()):
+            _keep_old_keyword(module, path, old, new)
+
+
+def _keep_old_keyword(module: ModuleType, path: str, old: str, new: str) -> None:
+    """Make a function or method accept an old keyword. A dataclass also gets it as a read-only attribute."""
+    *parents, name = path.split(".")
+    owner: Any = reduce(getattr, parents, module)
+    if isinstance(cls := getattr(owner, name), type):
+        setattr(cls, old, property(lambda self: getattr(self, new)))
+        owner, name = cls, "__init__"
+    function = getattr(owner, name)
+
+    @wraps(function)
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        if old in keywords:
+            _warn(f"{path}({old}=)", new)
+            keywords[new] = keywords.pop(old)
+        return function(*arguments, **keywords)
+
+    setattr(owner, name, call)
 
 
 class _AliasLister:

@@ -431,6 +431,9 @@ RENAMED_METHODS: Final[dict[str, str]] = {
     "zarathustra.chain.nodes.endpoints.Endpoint.note_lag": "mark_lagging",
     "zarathustra.chain.nodes.endpoints.Endpoints.find_pause": "find_rate_limit_wait",
     "zarathustra.chain.nodes.endpoints.Endpoints.judge_heads": "demote_lagging",
+    "zarathustra.formats.architecture.Architecture.is_exact": "is_bit_exact",
+    "zarathustra.formats.open_architecture.OpenArchitecture.is_exact": "is_bit_exact",
+    "zarathustra.formats.open_architecture.OpenArchitecture.is_late": "has_lazy_logits",
     "zarathustra.formats.python_evaluator.PythonEvaluator.asked_samples": "max_samples_per_round",
     "zarathustra.operator.chain_state.task_updates.TaskUpdates.fetch_news": "fetch_task_changes",
     "zarathustra.runtime.health.Health.get_standing": "get_stalled_loops",
@@ -444,4 +447,20 @@ RENAMED_METHODS: Final[dict[str, str]] = {
     "zarathustra.store.blocks.DirectoryBlocks.give_again": "touch_block",
     "zarathustra.store.blocks.DirectoryBlocks.is_given_again": "touch_if_intact",
     "zarathustra.store.blocks.DirectoryBlocks.remove_given_before": "remove_if_unused_since",
+}
+
+# module -> (function, method or dataclass; old keyword; new keyword)
+RENAMED_ARGUMENTS: Final[dict[str, list[tuple[str, str, str]]]] = {
+    "zarathustra.core.decision": [("decide", "is_exact", "is_reproducible")],
+    "zarathustra.formats.architecture": [
+        ("Architecture", "is_late", "has_lazy_logits"),
+        ("build_architecture", "is_late", "has_lazy_logits"),
+    ],
+    "zarathustra.formats.ops.operations": [("Operation", "is_exact", "needs_bit_exact_engine")],
+    "zarathustra.formats.work": [("Effort", "is_late", "has_lazy_logits")],
+    "zarathustra.operator.assessment": [("Assessment", "is_exact", "is_reproducible")],
+    "zarathustra.scoring.owner_code.runner": [
+        ("OwnerCode.score", "is_exact", "is_bit_exact"),
+        ("build_round_job", "is_exact", "is_bit_exact"),
+    ],
 }

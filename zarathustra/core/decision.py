@@ -65,11 +65,11 @@ def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, se
         raise Invalid(Reason.WRONG_INPUT, "input hash differs from ours", sent=evaluation.input_hash.hex())
 
 
-def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = True) -> Decision:
+def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_reproducible: bool = True) -> Decision:
     """Compare the performer's scores with the attester's own, and approve, reject or abstain.
 
     A rejection ends the attempt, and up to contracts 0.3.0 it can get the performer slashed. So an attester rejects
-    only a result that every honest machine must find wrong: a mismatch in a bit-exact evaluation (`is_exact`). It
+    only a result that every honest machine must find wrong: a mismatch in an evaluation that `is_reproducible`. It
     abstains on any other mismatch, including:
 
     - UNAVAILABLE or UNFINISHED on one side only, which depends on the operator and on timing.
@@ -85,7 +85,7 @@ def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = Tru
         return Decision(Answer.ABSTAIN, Reason.UNAVAILABLE)
     if scores_agree(ours, theirs, tolerance):
         return APPROVAL
-    is_false = is_exact and Code.EVALUATOR_FAILED not in (theirs.code, ours.code)
+    is_false = is_reproducible and Code.EVALUATOR_FAILED not in (theirs.code, ours.code)
     return Decision(Answer.REJECT if is_false else Answer.ABSTAIN, Reason.SCORE_MISMATCH)
 
 

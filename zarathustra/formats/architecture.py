@@ -113,7 +113,7 @@ class Architecture:
     live_elements: int
     work: int
     batch_work: int
-    is_late: bool  # whether the final logits are computed lazily, a few positions at a time, as the loss needs them
+    has_lazy_logits: bool  # the final logits are computed a few positions at a time, as the loss needs them
     output_bounds: tuple[float, ...] = ()  # in an open-architecture project, outputs are clipped to ± these
 
     @property
@@ -126,7 +126,7 @@ class Architecture:
         return self.engine_spec.price
 
     @property
-    def is_exact(self) -> bool:
+    def is_bit_exact(self) -> bool:
         return self.engine_spec.is_bit_exact
 
     @property
@@ -136,7 +136,7 @@ class Architecture:
         For `cpu` and `cuda` this is the largest power of two that fits. With bit-exact engines it does not affect the
         score, and large models get bigger batches so that each weight is reused for many samples.
         """
-        if self.is_exact:
+        if self.is_bit_exact:
             elements = min(max(self.parameters, LEAST_BATCH_ELEMENTS), BATCH_ELEMENTS)
             return max(1, elements // self.live_elements)
         return min(MAX_BATCH, 1 << (BATCH_ELEMENTS // self.live_elements).bit_length() - 1)
@@ -177,15 +177,22 @@ def parse_architecture(raw: bytes) -> Architecture:
     validate_used(nodes, outputs, inputs)
     frozen = _parse_base(document["base"], nodes) if "base" in document else frozenset[str]()
     ends_in_logits = len(outputs) == 1 and nodes[-1].op == "Linear" and len(nodes[-1].cost.shape) == 2
-    is_late = engine.has_lazy_logits and ends_in_logits
-    return replace(build_architecture(inputs, nodes, outputs, engine=engine.name, is_late=is_late), frozen=frozen)
+    has_lazy_logits = engine.has_lazy_logits and ends_in_logits
+    return replace(
+        build_architecture(inputs, nodes, outputs, engine=engine.name, has_lazy_logits=has_lazy_logits), frozen=frozen
+    )
 
 
 def build_architecture(
-    inputs: tuple[Input, ...], nodes: tuple[Node, ...], outputs: tuple[str, ...], *, engine: str, is_late: bool = False
+    inputs: tuple[Input, ...],
+    nodes: tuple[Node, ...],
+    outputs: tuple[str, ...],
+    *,
+    engine: str,
+    has_lazy_logits: bool = False,
 ) -> Architecture:
     """Build an `Architecture` from parsed nodes. Raises Invalid(TOO_EXPENSIVE) if a sample needs too much memory."""
-    held = (nodes[:-1], nodes[-1].sources) if is_late and len(nodes) > 1 else (nodes, outputs)
+    held = (nodes[:-1], nodes[-1].sources) if has_lazy_logits and len(nodes) > 1 else (nodes, outputs)
     live_elements = compute_live_elements(inputs, *held)
     return Architecture(
         inputs=inputs,
@@ -199,7 +206,7 @@ def build_architecture(
         live_elements=enforce_limit("live activations", live_elements, ENGINE_SPECS[engine].price.max_live_elements),
         work=sum(node.work for node in nodes),
         batch_work=sum(node.batch_work for node in nodes),
-        is_late=is_late,
+        has_lazy_logits=has_lazy_logits,
     )
 
 

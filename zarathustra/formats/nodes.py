@@ -129,7 +129,7 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
         raise Invalid(Reason.UNKNOWN_OP, "op is not allowed in this architecture", id=identifier, op=str(op)[:64])
 
     operation, engine = rules.ops[op], ENGINE_SPECS[rules.engine]
-    if operation.is_exact and not engine.is_bit_exact:
+    if operation.needs_bit_exact_engine and not engine.is_bit_exact:
         raise Invalid(Reason.UNKNOWN_OP, f"this op needs the engine {FLOAT32} or {EXACT}", id=identifier, op=op)
     sources = _parse_sources(fields["in"], operation, shapes)
     if any((source in integers) != operation.is_indexed for source in sources):

@@ -71,8 +71,8 @@ class OpenArchitecture:
     engine: str = FLOAT32
 
     frozen: ClassVar[frozenset[str]] = frozenset()  # there is no base model
-    is_exact: ClassVar[bool] = True
-    is_late: ClassVar[bool] = False
+    is_bit_exact: ClassVar[bool] = True
+    has_lazy_logits: ClassVar[bool] = False
     work: ClassVar[int] = 0  # a model may spend its whole allowance per batch, so `batch_work` has all of it
 
     @property

@@ -36,7 +36,6 @@ class Effort:
     dealt    rows that are shuffled and split among the rounds
     sent     bytes sent to a Python evaluator per round
     kept     samples whose outputs are in memory at once; 0 means all
-    is_late  the logits are computed lazily, so no outputs are kept
     times    how often per round the model computes `samples` samples
     """
 
@@ -49,7 +48,7 @@ class Effort:
     dealt: int = 0
     sent: int = 0
     kept: int = 0
-    is_late: bool = False
+    has_lazy_logits: bool = False  # then no outputs are kept
     times: int = 1
 
 
@@ -158,13 +157,13 @@ def validate_public_rows(architecture: AnyArchitecture) -> None:
 
 
 def _estimate_effort(architecture: AnyArchitecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
-    is_whole = not architecture.is_exact or any(goal.definition.statistic for goal in evaluator.goals)
+    is_whole = not architecture.is_bit_exact or any(goal.definition.statistic for goal in evaluator.goals)
     return Effort(
         samples,
         rounds,
         steps=1 + sum(goal.target.operations for goal in evaluator.goals),
         kept=0 if is_whole else min(samples, architecture.batch_size),
-        is_late=architecture.is_late and evaluator.goals[0].definition.is_language_model,
+        has_lazy_logits=architecture.has_lazy_logits and evaluator.goals[0].definition.is_language_model,
     )
 
 
@@ -211,7 +210,7 @@ def validate_budget(architecture: AnyArchitecture, effort: Effort) -> None:
     if not MIN_ROUNDS <= rounds <= MAX_ROUNDS:
         raise Invalid(Reason.BAD_EVALUATOR, "rounds out of range", rounds=rounds, low=MIN_ROUNDS, high=MAX_ROUNDS)
 
-    kept = 0 if effort.is_late else effort.kept or effort.samples
+    kept = 0 if effort.has_lazy_logits else effort.kept or effort.samples
     held = effort.samples * _count_sampled_elements(architecture, effort) + kept * _count_output_elements(architecture)
     for name, amount, limit in (
         ("many numbers in the data set", effort.loaded, MAX_DATA_BYTES),
@@ -229,7 +228,9 @@ def compute_work(architecture: AnyArchitecture, effort: Effort) -> int:
     batches = effort.times * -(-effort.samples // architecture.batch_size) + effort.calls - 1
     computed = effort.times * effort.samples
     run = computed * architecture.work + batches * architecture.batch_work
-    measured = computed * _count_output_elements(architecture) * (price.read if effort.is_late else price.scored)
+    measured = (
+        computed * _count_output_elements(architecture) * (price.read if effort.has_lazy_logits else price.scored)
+    )
     drawn = effort.samples * _count_sampled_elements(architecture, effort) * effort.steps * price.drawn
     once = effort.loaded * price.loaded + effort.dealt * price.dealt
     return effort.rounds * (price.runs * (run + measured) + drawn + effort.sent * price.sent) + once

@@ -24,7 +24,7 @@ async def needs_second_release(architecture: bytes, evaluator: bytes, artefacts:
     that every release rejects, and Retry if the data set cannot be fetched.
     """
     parsed = parse_any_architecture(architecture)
-    if isinstance(parsed, OpenArchitecture) or parsed.is_exact:
+    if isinstance(parsed, OpenArchitecture) or parsed.is_bit_exact:
         return parsed.engine_spec.is_legacy  # later engines have their own entry in FORMATS
     if any(node.owner != node.id for node in parsed.nodes) or _has_later_keys(evaluator):
         return True

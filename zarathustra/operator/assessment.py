@@ -52,7 +52,7 @@ class Assessment:
     """An operator's result for a task: the scores, the reason if the code is not VALID, and the encoded report.
 
     - `named_cids` are the base model and data set that the artefacts refer to.
-    - `is_exact` means that every honest machine gets this result: the evaluator is JSON and the engine is bit-exact.
+    - `is_reproducible` means that every honest machine gets this result: a JSON evaluator on a bit-exact engine.
     - `losses_digest` is the secret behind evaluation proofs. It is empty unless the result is exact and VALID.
     - `is_opt_in` means that the task uses a format or engine that releases before 0.3.0 cannot evaluate.
     - `max_bytes` has the size limit that applied to each weights file, base model and data set.
@@ -62,7 +62,7 @@ class Assessment:
     reason: Reason | LaterReason | None
     report: bytes
     named_cids: tuple[Cid, ...] = ()
-    is_exact: bool = False
+    is_reproducible: bool = False
     losses_digest: bytes = field(default=b"", repr=False)
     is_opt_in: bool = False
     max_bytes: Mapping[Cid, int] = field(default_factory=dict, compare=False)
@@ -154,14 +154,15 @@ class Assessor:
             # The same files passed the check, so the fault is not the entrant's, who would lose its bond.
             raise Retry(Reason.BAD_EVALUATOR, "the baseline fails on a test set that passed its check")
         conclusion = conclude(result, task_id=task.task_id, input_hash=key)
-        is_exact = files.is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed response is CRASH
+        # A worker's malformed response is CRASH.
+        is_reproducible = files.is_reproducible and result.reason not in MACHINE_REASONS
         return Assessment(
             scores=conclusion.scores,
             reason=result.reason,
             report=conclusion.report,
             named_cids=files.named_cids,
-            is_exact=is_exact,
-            losses_digest=result.losses_digest if is_exact else b"",
+            is_reproducible=is_reproducible,
+            losses_digest=result.losses_digest if is_reproducible else b"",
             is_opt_in=files.is_opt_in,
             max_bytes=files.list_limits(task),
         )
@@ -182,9 +183,9 @@ class Assessor:
                 if isinstance(absence := sizes[cid], Retry):
                     raise absence
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
-        is_exact = has_exact_engine and find_format(evaluator) in JSON_FORMATS
+        is_reproducible = has_exact_engine and find_format(evaluator) in JSON_FORMATS
         is_opt_in = bool(list_opt_ins(architecture, evaluator))
-        return _TaskFiles(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact, is_opt_in)
+        return _TaskFiles(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_reproducible, is_opt_in)
 
     async def _fetch_architecture_and_evaluator(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -285,7 +286,7 @@ class _TaskFiles:
     sizes: Mapping[Cid, int | Retry] = field(default_factory=dict)
     max_bytes: int = MAX_PARAMETERS_BYTES  # for the weights
     max_base_bytes: int = MAX_DATA_BYTES
-    is_exact: bool = False
+    is_reproducible: bool = False
     is_opt_in: bool = False
 
     @property
@@ -315,7 +316,7 @@ def _read_architecture_limits(architecture: bytes) -> tuple[int, int, bool]:
         parsed = parse_any_architecture(architecture)
     except Invalid:  # the evaluator service reports the reason
         return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
-    return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_exact
+    return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_bit_exact
 
 
 class _EarlyResult(Exception):  # noqa: N818  (an early result, no error)

@@ -57,7 +57,7 @@ def iter_sequence_losses(
         vocabulary = find_vocabulary((len(next(iter(samples.values()))), prod(shape)), targets)
         for batch, lose in graph.iter_token_losses(samples, vocabulary):
             yield average_losses(lose, vocabulary, targets[batch], clips=clips)
-    elif isinstance(graph, ExactGraph) and architecture.is_late:
+    elif isinstance(graph, ExactGraph) and architecture.has_lazy_logits:
         for batch, read in graph.iter_deferred_outputs(samples):
             yield average_losses(
                 partial(compute_losses_in_blocks, read, shape[1]), shape[1], targets[batch], clips=clips

@@ -319,7 +319,7 @@ class Scorer:
             return await worker.ask(Call(message), max_bytes=MAX_MESSAGE_BYTES)
 
         code = self._get_evaluator_runner(declared)
-        return await code.score(job, declared, call_model, is_exact=worker is self._worker, rounds=rounds)
+        return await code.score(job, declared, call_model, is_bit_exact=worker is self._worker, rounds=rounds)
 
     def _get_evaluator_runner(self, declared: PythonEvaluator) -> OwnerCode:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""

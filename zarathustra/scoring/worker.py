@@ -50,7 +50,7 @@ def main(descriptor: int, parent: int) -> None:
 
 def validate_engine(architecture: Architecture) -> Architecture:
     """Return the architecture. Raises Invalid if its engine is not exact, as it then belongs to another worker."""
-    if not architecture.is_exact:
+    if not architecture.is_bit_exact:
         raise Invalid(Reason.BAD_ARGUMENT, "another engine computes this architecture", engine=architecture.engine)
     return architecture
 

@@ -12,5 +12,5 @@ PINNED_DESK, EXACT_DESK = Dispatcher(pinned_worker.ENGINE), Dispatcher(worker.EN
 
 def score_job(job: ScoringJob) -> ModelRun:
     """Score a job with its architecture's engine. Raises Invalid if the model cannot be scored."""
-    is_exact = parse_architecture(job.architecture).is_exact
-    return (EXACT_DESK if is_exact else PINNED_DESK).score(job)
+    is_bit_exact = parse_architecture(job.architecture).is_bit_exact
+    return (EXACT_DESK if is_bit_exact else PINNED_DESK).score(job)

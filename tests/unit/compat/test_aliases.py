@@ -3,7 +3,10 @@
 import re
 import subprocess
 import sys
+from dataclasses import replace
 from importlib import import_module
+from inspect import signature
+from operator import attrgetter
 from pkgutil import iter_modules
 
 import pytest
@@ -12,7 +15,8 @@ from tests.kit.paths import ROOT
 from tools.stubs import build_stubs
 from zarathustra import sdk
 from zarathustra.compat.modules import MOVED
-from zarathustra.compat.names import RENAMED, RENAMED_METHODS
+from zarathustra.compat.names import RENAMED, RENAMED_ARGUMENTS, RENAMED_METHODS
+from zarathustra.formats.work import Effort
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated. use :DeprecationWarning")
 
@@ -107,3 +111,16 @@ def test_old_method_names_resolve_to_the_renamed_methods() -> None:
     for old, new in RENAMED_METHODS.items():
         cls, _, method = old.rpartition(".")
         assert getattr(resolve(cls), method) == getattr(resolve(cls), new)
+
+
+def test_old_keywords_refer_to_current_parameters() -> None:
+    for module, renames in RENAMED_ARGUMENTS.items():
+        for path, _, new in renames:
+            assert new in signature(attrgetter(path)(import_module(module))).parameters
+
+
+def test_renamed_field_keeps_its_old_name() -> None:
+    with pytest.deprecated_call(match="has_lazy_logits"):
+        effort = Effort(1, 1, is_late=True)
+    assert effort.is_late is effort.has_lazy_logits is True
+    assert replace(effort, is_late=False) == Effort(1, 1)

@@ -390,4 +390,7 @@ def test_large_vocabulary_logits_fit_only_on_engines_that_chunk_them(engine: str
             parse_architecture(raw.encode())
         return
     parsed = parse_architecture(raw.encode())
-    assert (parsed.is_late, parsed.live_elements) == (True, length * (1 + size * (2 if engine == "float32" else 1)))
+    assert (parsed.has_lazy_logits, parsed.live_elements) == (
+        True,
+        length * (1 + size * (2 if engine == "float32" else 1)),
+    )

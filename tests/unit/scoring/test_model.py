@@ -109,7 +109,7 @@ def draw_inputs(shapes: list[list[int]], *, integers: bool, samples: int = 3) ->
 
 
 def test_every_op_has_a_test_case() -> None:
-    pinned = {name for name, operation in OPERATIONS.items() if not operation.is_exact}
+    pinned = {name for name, operation in OPERATIONS.items() if not operation.needs_bit_exact_engine}
     assert {op for op, _, _ in CASES} == pinned
     assert {item.op for item in parse_architecture(build_every_op()).nodes} == pinned
 

@@ -144,7 +144,8 @@ def measure_stateful_layer(gates: int, states: int) -> Measure:
 
 
 def _define(meaning: str, measure: Measure = functions.measure_elementwise, **arguments: ArgumentKind) -> Operation:
-    return Operation(meaning, measure, prices.MOVE, arguments, is_exact=True)  # unused: no legacy engine has these ops
+    # The price is unused: no legacy engine has these ops.
+    return Operation(meaning, measure, prices.MOVE, arguments, needs_bit_exact_engine=True)
 
 
 def _define_stateful_layer(meaning: str, *, gates: int, states: int) -> Operation:

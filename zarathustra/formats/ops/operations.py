@@ -63,7 +63,7 @@ class Operation:
     arguments: Mapping[str, ArgumentKind] = field(default_factory=dict)
     max_inputs: int = 1
     is_indexed: bool = False  # its input holds integers
-    is_exact: bool = False  # not available on the `cpu` and `cuda` engines
+    needs_bit_exact_engine: bool = False  # not available on the `cpu` and `cuda` engines
     has_optional_input: bool = False
 
     @property
@@ -252,26 +252,26 @@ OPERATIONS: Mapping[str, Operation] = {
         prices.SCAN,
         {"size": Integer(high=1024), "causal": Flag(default=False)},
         max_inputs=3,
-        is_exact=True,
+        needs_bit_exact_engine=True,
     ),
     "RMSNorm": Operation(
         "x / √(mean of x² + eps) · weight, over the last dimension",
         layers.measure_rms_norm,
         prices.SUM,
         {"normalized_shape": Integer(), "eps": Number(1e-12, 1.0, default=1e-6)},
-        is_exact=True,
+        needs_bit_exact_engine=True,
     ),
     "Rotary": Operation(
         "RoPE: at position p, features i and i + size / 2 of each head are rotated by p / base^(2 · i / size)",
         functions.measure_rotation,
         prices.MOVE,
         {"size": Integer(low=2, high=1024), "base": Number(1.0, 1e9, default=10_000.0)},
-        is_exact=True,
+        needs_bit_exact_engine=True,
     ),
     "FastGELU": Operation(
         "x / (1 + exp(−√(8 / π) · (x + 0.044715 · x³))), the tanh approximation of GELU",
         functions.measure_elementwise,
         prices.FUNCTION,
-        is_exact=True,
+        needs_bit_exact_engine=True,
     ),
 }

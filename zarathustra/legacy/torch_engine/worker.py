@@ -38,7 +38,7 @@ def main(descriptor: int, parent: int) -> None:
 
 def validate_engine(architecture: Architecture) -> Architecture:
     """Return the architecture. Raises Invalid if this worker cannot run it or PyTorch builds unexpected tensors."""
-    if architecture.is_exact:
+    if architecture.is_bit_exact:
         raise Invalid(Reason.BAD_ARGUMENT, "another engine computes this architecture", engine=EXACT)
     if architecture.engine_spec.needs_gpu and not has_gpu():
         raise Invalid(Reason.NO_GPU, "this worker has no GPU")

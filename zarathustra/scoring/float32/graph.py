@@ -37,7 +37,7 @@ class Graph:
         self._kernels = kernels or load_kernels()
         self._head: list[Run] = []  # a final Linear over positions, in chunks of its outputs
         nodes, outputs, last = architecture.nodes, architecture.outputs, architecture.nodes[-1]
-        if architecture.is_late:
+        if architecture.has_lazy_logits:
             self._head = _build_chunked_output_layer(build_layer(self._kernels, last, tensors))
             nodes, outputs = nodes[:-1], last.sources
         self._plan = Plan(self._kernels, architecture.inputs, nodes, outputs, tensors)

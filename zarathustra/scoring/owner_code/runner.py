@@ -100,7 +100,7 @@ class OwnerCode:
         declared: PythonEvaluator,
         call_model: CallModel,
         *,
-        is_exact: bool = False,
+        is_bit_exact: bool = False,
         rounds: range | None = None,
     ) -> ModelRun:
         """Score a model by running the owner's Python evaluator for each of `rounds` (default: all).
@@ -112,7 +112,7 @@ class OwnerCode:
         failures: list[Invalid] = []
         shift = 0
         for number in rounds or range(scoring.rounds):
-            job = build_round_job(scoring, declared, number, is_exact=is_exact)
+            job = build_round_job(scoring, declared, number, is_bit_exact=is_bit_exact)
             try:
                 official, noisy = await self.run_round(job, call_model)
             except Invalid as error:
@@ -126,7 +126,7 @@ class OwnerCode:
         if len(failures) == len(results):
             raise failures[0]
         validate_stability(shift, len(results))
-        if not is_exact or declared.loss_range is None:
+        if not is_bit_exact or declared.loss_range is None:
             return join_rounds(results, declared.samples)
         return join_rounds(
             results,
@@ -232,7 +232,7 @@ class Conversation:
         return Invalid(self._refusal or Reason.CRASH, "the evaluator exited without a result")
 
 
-def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, is_exact: bool = False) -> RoundJob:
+def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, is_bit_exact: bool = False) -> RoundJob:
     """Build the Python evaluator's job for round `number` of a scoring job."""
     return RoundJob(
         key=sub_seed(job.seed, number)[:16],
@@ -240,7 +240,7 @@ def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, 
         loss_range=declared.loss_range,
         source=job.evaluator,
         data=job.data if declared.has_data else b"",
-        deal=Deal(sub_seed(job.seed, DEALING)[:16], number, job.rounds) if is_exact else None,
+        deal=Deal(sub_seed(job.seed, DEALING)[:16], number, job.rounds) if is_bit_exact else None,
         calls=declared.calls or MAX_CALLS,
     )
 

@@ -236,7 +236,7 @@ def require_torch(architecture: bytes | None = None) -> None:
 
     Also raises Invalid if the architecture is malformed.
     """
-    needs_torch = architecture is None or not parse_any_architecture(architecture).is_exact
+    needs_torch = architecture is None or not parse_any_architecture(architecture).is_bit_exact
     if needs_torch and find_spec("torch") is None:
         raise Invalid(Reason.NO_TORCH, "cannot score the entry")
 

@@ -39,4 +39,4 @@ def choose_fee(architecture: bytes, *, samples: int, rounds: int, is_competition
 def compute_scoring_work(architecture: bytes, *, samples: int, rounds: int) -> int:
     """Return the estimated compute for scoring one model. For an open architecture, it assumes the compute limit."""
     parsed = parse_any_architecture(architecture)
-    return compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
+    return compute_work(parsed, Effort(samples, rounds, has_lazy_logits=parsed.has_lazy_logits))

@@ -11,6 +11,6 @@ from zarathustra.formats.ops.operations import OPERATIONS
 def test_cost_corner_cases_cover_every_op_with_nonzero_work(engine: str) -> None:
     corners = list(build_corners(engine))
     assert {case.op for case, _ in corners} == {
-        name for name, one in OPERATIONS.items() if engine == EXACT or not one.is_exact
+        name for name, one in OPERATIONS.items() if engine == EXACT or not one.needs_bit_exact_engine
     }
     assert all(architecture.work > 0 and architecture.batch_work > 0 for _, architecture in corners)

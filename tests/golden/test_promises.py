@@ -27,7 +27,7 @@ def test_new_snapshot_has_the_routes_of_the_relayer_and_the_gateway() -> None:
     assert {"relayer POST /v1/projects/{project}/claims", "gateway GET /ipfs/{cid}"} <= offers
 
 
-def test_removals_and_new_required_arguments_are_breaking_but_additions_are_not() -> None:
+def test_only_incompatible_changes_count_as_breaking() -> None:
     then = Promises(frozenset({"f", "f(a)", "f(a) is number 0", "f(d)", "f(d) is None"}), frozenset())
     now = Promises(frozenset({"f", "f(b)", "f(d)", "g"}), frozenset({"f needs b", "f needs d", "g needs c"}))
     assert then.find_broken(now) == ["f needs b", "f(a)", "f(a) is number 0", "f(d) is None"]

@@ -60,7 +60,7 @@ def test_invariants_hold(stage: Stage, script: Script, outcomes: tuple[Outcome, 
 
 
 @pytest.mark.slow
-def test_true_claim_survives_an_outage_if_a_third_of_the_operators_still_run_the_third_release(stage: Stage) -> None:
+def test_true_claim_survives_an_outage_in_a_partly_upgraded_network(stage: Stage) -> None:
     script = replace(OLD_MODEL_IS_LATE, cheats=(Cheat.WITHHELD,), outages=(CALM,) * 4 + (NO_UPLOADS,))
 
     result = play(stage, script, lambda net: net.outdated.add(1))

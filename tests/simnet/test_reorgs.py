@@ -142,7 +142,7 @@ async def test_reorged_settlement_is_repeated_without_reopening_the_submission(n
     assert [fact.task_id for fact in net.facts(TaskSubmitted)].count(task.task_id) == 1
 
 
-async def test_task_is_reevaluated_and_settled_after_a_reorg_of_seed_and_settlement(net: Simnet) -> None:
+async def test_task_is_settled_again_after_a_reorg_of_its_seed(net: Simnet) -> None:
     published, task = await open_submission(net, attempt_blocks=40)
     await net.wait_for_outcome(published.project_id, FIRST)
     await reorganise(net.rpc, net.head - task.seed_block - 1 + SEED_BLOCK_WITH_ITS_PARENT)

@@ -84,7 +84,7 @@ def test_proposer_schedules_the_adapter_once_if_the_deployer_has_no_role(folder:
     assert folder.run("admin", "check")["adapter"]["recipient"] == RECIPIENT.lower()
 
 
-def test_restaking_reports_blockers_then_registers_once_and_doctor_tracks_it(folder: Folder) -> None:
+def test_restaking_registers_once_when_nothing_blocks_it(folder: Folder) -> None:
     eigenlayer, account, keys = folder.eigenlayer, get_address(1), folder.operators[0].directory
     manager, strategies = eigenlayer.allocation_manager.functions, [eigenlayer.strategy.address]
     unused = folder.deploy(f'admin = "{ADMIN}"', "activation_delay = 20")["eigenlayer"]["adapter"]

@@ -110,7 +110,7 @@ COMMANDS = {"cast": ("bash", str(EXAMPLES / "commit.sh")), "viem": ("node", str(
         ("viem", True, IMPROVED, BOND + REWARD),
     ],
 )
-async def test_example_commits_reveals_and_reads_the_outcome_in_eth_or_a_token(
+async def test_example_completes_a_submission_in_either_currency(
     market: TestMarket, anvil: Anvil, tmp_path: Path, tool: str, is_token: bool, verdict: Verdict, credit: int
 ) -> None:
     prepared = await prepare(market, anvil.url, tmp_path, is_token=is_token)

@@ -125,7 +125,7 @@ async def test_service_is_live_but_not_ready_until_the_bus_is_reachable(tmp_path
     await within(running)
 
 
-async def test_logs_are_json_with_service_reason_and_hex_values_and_no_secrets() -> None:
+async def test_logs_are_structured_json_without_secrets() -> None:
     async with running_service(PASSWORD=PASSWORD, MANNER="end") as service:
         assert await service.wait() == 0
         lines = [json.loads(line) for line in service.lines if line]

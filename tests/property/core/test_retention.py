@@ -49,7 +49,7 @@ def test_bundles_that_paid_less_per_byte_or_are_optional_evict_nothing(seed: int
     assert before.kept.items() <= after.kept.items()
 
 
-def test_competition_goes_first_in_the_active_budget_but_evicts_no_richer_winner_from_the_archive() -> None:
+def test_competition_has_priority_only_in_the_active_budget() -> None:
     first, second = (Bundle(ProjectId(n), {n: 100}, tuple(Tier), 1, priority=Priority.COMPETITION) for n in (1, 2))
     winner = Bundle(ProjectId(3), {3: 100}, tuple(Tier), fees=2)
     assert plan_storage([first, second, winner], BUDGETS).kept == {first: Tier.ACTIVE, winner: Tier.ARCHIVE}
@@ -62,7 +62,7 @@ def test_guaranteed_bundle_stays_beyond_the_budget_and_displaces_a_richer_one() 
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_unpaid_uploads_stay_within_the_budget_and_a_fair_share_is_never_dropped_or_refused(seed: int) -> None:
+def test_unpaid_uploads_share_their_budget_fairly(seed: int) -> None:
     random, uploads, clients = Random(seed), dict[int, Upload](), "abcd"
     share = 100 // len(clients)
     for time in range(200):

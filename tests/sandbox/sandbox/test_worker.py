@@ -47,7 +47,7 @@ def test_worker_closes_descriptors_inherited_from_its_parent() -> None:
         assert found["open"] == found["own"]
 
 
-def test_close_other_descriptors_keeps_the_socket_and_devices_and_discards_output() -> None:
+def test_worker_keeps_only_the_descriptors_that_it_needs() -> None:
     device, secret = socket.socketpair()
 
     def report(link: int) -> None:

@@ -44,7 +44,7 @@ def test_architecture_2_cannot_list_a_later_op(op: str) -> None:
     assert caught.value.reason is Reason.UNKNOWN_OP
 
 
-def test_next_round_gets_the_later_ops_only_if_the_network_has_them_and_the_owner_allowed_all() -> None:
+def test_next_round_gets_later_ops_only_where_they_are_allowed() -> None:
     full, restricted = (encode_open_architecture(*ENDS, ops=ops) for ops in (ARCHITECTURE_2_OPS, ["Linear"]))
 
     assert upgrade_ops(full, OPEN_FORMATS) == encode_open_architecture(*ENDS)

@@ -20,7 +20,7 @@ FIRST, COPY, SECOND = (bytes([number]) * 32 for number in range(3))
 ROW = build_noted_row(KEY, "trees", -50, FIRST, COPY)
 
 
-def test_copies_and_two_relayers_make_one_entry_and_the_chain_adds_the_rest():
+def test_history_merges_the_entries_of_all_sources():
     rows = [ROW, HistoryRow(ROW.account, COPY, 2, None, -1), build_noted_row(KEY, "edited", -9, FIRST, COPY, time=8)]
     entries = merge_entries(rows, ChainEntries({SECOND: 5, FIRST: 3, COPY: 4}, {COPY: -47}))
     assert [(one.number, one.note, one.public_score, one.test_score, one.status) for one in entries] == [

@@ -881,7 +881,7 @@ class RacingConsumer(MemoryConsumer):
 
 
 @pytest.mark.parametrize("comes_back", [True, False])
-async def test_revocation_between_fetch_and_handling_loses_and_repeats_nothing(world: World, comes_back: bool) -> None:
+async def test_records_are_handled_once_despite_a_revocation_after_the_fetch(world: World, comes_back: bool) -> None:
     others: list[MemoryConsumer] = []
     seen: list[int] = []
 

@@ -46,7 +46,7 @@ def test_error_page_of_a_working_endpoints_proxy_prevents_absence(kind: Endpoint
     assert not is_absent(FakeIpfs(kind=kind, miss=Response(status, b"<html>not found</html>")))
 
 
-def test_dripped_file_is_absent_unless_an_endpoint_throttles_or_many_files_share_the_link() -> None:
+def test_dripped_file_is_absent_unless_the_delay_has_another_cause() -> None:
     assert is_absent(FakeIpfs(FILE, link=Link(50_000)))
     assert not is_absent(FakeIpfs(miss=Response(429, b"")), FakeIpfs(FILE, link=Link(50_000)))
     assert not is_absent(FakeIpfs(FILE, link=Link(450_000)), downloads=9)

@@ -273,7 +273,7 @@ async def test_refused_repeat_keeps_the_ticket_that_an_earlier_relayer_may_still
     assert (await world.list_on_network(slow).resume(0)).is_held
 
 
-async def test_next_relayer_registers_and_claims_if_the_others_accept_but_do_nothing(world, monkeypatch):
+async def test_next_relayer_takes_over_from_idle_ones(world, monkeypatch):
     monkeypatch.setattr(registrar, "FAILOVER_SECONDS", 0)
     *idle, working = [await world.start_relayer() for _ in range(3)]
     entrants = replace(world.list_on_network(*idle, working), registering=[working])

@@ -175,7 +175,7 @@ async def test_test_set_is_never_sent_in_place_of_the_labels(contest):
         await start_leaderboard(contest.reader, 1, contest.test_set)
 
 
-async def test_entries_are_listed_and_placed_with_a_relayer_of_0_4_0_and_with_none(contest, monkeypatch):
+async def test_entries_are_ranked_without_a_current_relayer(contest, monkeypatch):
     def build_old_routes(api, build=Api.build_routes):
         return [route for route in build(api) if not re.search("notes|history|teams|v1/accounts", route.path)]
 

@@ -75,7 +75,7 @@ async def test_restart_on_a_pruned_node_learns_from_the_state_what_it_has_missed
     assert (catalog.projects[missed].params, catalog.unknown, len(store.pins)) == (make_params(), 0, 1)
 
 
-async def test_restart_reads_no_old_block_or_finished_project_and_a_new_block_costs_one_log_query(
+async def test_restart_reads_only_what_is_new(
     market: TestMarket,
 ) -> None:
     async def record(batch: Sequence[Call]) -> None:

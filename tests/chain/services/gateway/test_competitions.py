@@ -111,9 +111,7 @@ async def test_sealed_test_set_is_accepted_from_the_release_time_on_and_during_i
         assert await site.post("test-set", TEST_SET) == stored
 
 
-async def test_early_wrong_or_non_competition_test_set_is_rejected_and_not_stored(
-    market: TestMarket, tmp_path: Path
-) -> None:
+async def test_unexpected_test_set_is_not_stored(market: TestMarket, tmp_path: Path) -> None:
     async def refuse(body: bytes, project_id: int = 1) -> tuple[int, str]:
         status, problem = await site.post("test-set", body, project_id=project_id)
         return status, problem["detail"].partition(".")[0]

@@ -115,9 +115,7 @@ async def test_competition_needs_no_ipfs_node_and_its_winner_outlives_a_destroye
         assert (await first.call("/metrics"))[0] == 404
 
 
-async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_only_from_enough_stake(
-    market: TestMarket, anvil: Anvil, tmp_path: Path
-) -> None:
+async def test_gateway_reports_absence_only_with_enough_stake(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
     async def is_absent() -> bool:
         with pytest.raises(Retry) as raised:
             await source.prepare(compute_cid(MODEL), max_bytes=len(MODEL))
@@ -170,9 +168,7 @@ async def judge(market: TestMarket, site: GatewaySite) -> Code:
     return codes[0]
 
 
-async def test_all_sites_agree_on_a_withheld_test_set_and_on_a_malformed_one_that_only_half_of_them_got(
-    market: TestMarket, anvil: Anvil, tmp_path: Path
-) -> None:
+async def test_all_sites_agree_on_an_unusable_test_set(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
     async def is_shared() -> bool:
         return all([(await site.call(f"/v1/files/{test_set.cid}"))[0] == 206 for site in sites[:2]])
 

@@ -112,7 +112,7 @@ async def read_facts(market: TestMarket) -> list[events.Fact]:
     return [record.fact for record in records if isinstance(record, events.ChainEvent)]
 
 
-async def test_keeper_settles_and_pays_out_silent_unrevealed_false_and_true_claims(market: TestMarket) -> None:
+async def test_keeper_settles_every_kind_of_claim(market: TestMarket) -> None:
     competition = await claim_all(market, TRUE_GAIN + 3, TRUE_GAIN + 2, TRUE_GAIN + 1, TRUE_GAIN, TRUE_GAIN - 1)
     author, holdout = market.contributor, market.deployment.holdouts[0].address
 

@@ -248,9 +248,7 @@ async def test_pause_restarts_the_turn_and_an_overturned_verdict_leaves_no_winne
     assert "The verdict was overturned" in await portal.read("/projects/1/submissions/1")
 
 
-async def test_portal_follows_a_guaranteed_prize_through_a_failed_check_a_broken_model_and_a_lucky_win(
-    market: TestMarket, portal: Portal
-) -> None:
+async def test_portal_follows_a_guaranteed_prize_through_failures(market: TestMarket, portal: Portal) -> None:
     broken, winner, idle = market.contributor, *market.operators[1:3]
     competition = await PublishedCompetition.create(market, has_prize=True, dispute_blocks=0)
     await competition.open(guaranteed=GUARANTEED)

@@ -44,7 +44,7 @@ async def set_code(contest: Contest, address: Address, code: str) -> None:
     await contest.market.rpc.call("anvil_setCode", "0x" + address.hex(), code)
 
 
-async def test_false_slow_and_revoked_claims_get_no_bond_and_the_next_model_does(contest):
+async def test_bond_goes_to_the_next_model_after_bad_claims(contest):
     slow, revoked = (square_parameters(noise=noise) for noise in (0.01, 0.02))
 
     async def evaluate_slowly(request):

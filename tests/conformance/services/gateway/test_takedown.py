@@ -54,7 +54,7 @@ class Gateway:
         return (await lookup.json(content_type=None))["reason"], state
 
 
-async def test_listed_project_loses_all_files_but_shared_and_bonded_ones_until_it_is_unlisted(tmp_path: Path) -> None:
+async def test_takedown_spares_only_shared_and_bonded_files(tmp_path: Path) -> None:
     gateway = Gateway()
     data, (shared, model, architecture) = gateway.publish("data", MIB), map(gateway.publish, "abc")
     metadata = gateway.peer.store.add(json.dumps({"links": [shared.cid]}).encode())

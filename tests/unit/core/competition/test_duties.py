@@ -34,7 +34,7 @@ def test_only_a_claim_that_the_entrant_paid_for_ends_its_duty_to_claim():
         (Phase.VERIFICATION, True, Step.SETTLE),
     ],
 )
-def test_best_claim_concerns_its_author_and_payer_but_no_other_payer_of_that_entry(phase, has_verdict, step):
+def test_best_claim_concerns_only_its_author_and_payer(phase, has_verdict, step):
     facts = {"claims": [RELAYED, replace(RELAYED, payer=RIVAL)], "has_verdict": has_verdict}
     assert list_due(phase, Role.ENTRANT, **facts) == list_due(phase, Role.RELAYER, RELAYER, **facts) == [(step, 1)]
     assert list_due(phase, Role.RELAYER, RIVAL, **facts) == []

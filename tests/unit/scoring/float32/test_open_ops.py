@@ -54,7 +54,7 @@ def test_cases_cover_every_op() -> None:
 
 
 @pytest.mark.parametrize("op", CASES)
-def test_engine_and_export_match_the_reference_on_special_and_ordinary_values(op: str) -> None:
+def test_engine_and_export_match_the_reference(op: str) -> None:
     given, tensors, reference = CASES[op]
     arguments = {name: kind.default for name, kind in NEW_OPERATIONS[op].arguments.items()} | given
     inputs = {f"x{number}": np.roll(X, 2 * number) for number in range(NEW_OPERATIONS[op].max_inputs)}

@@ -26,7 +26,7 @@ FOUNDING = Founding(
 )
 
 
-def test_production_preset_keeps_every_default_and_adds_founders_and_usdc() -> None:
+def test_production_preset_only_adds_to_the_defaults() -> None:
     parameters = FOUNDING.build_parameters({})
     assert parameters == DeploymentParameters(
         TimelockParameters((FOUNDER,), (ZERO_ADDRESS,)), FOUNDER, FOUNDER, FOUNDER

@@ -47,7 +47,7 @@ def run_init(table: Path, folder: Path, *arguments: str) -> Result:
     return CliRunner().invoke(cli, command, env={"XDG_CONFIG_HOME": str(folder), "ZARATHUSTRA_NETWORK": None})
 
 
-def test_written_terms_pay_the_guaranteed_share_for_any_gain_and_everything_at_the_full_gain(draft: Draft) -> None:
+def test_written_terms_pay_from_the_guarantee_up_to_the_full_prize(draft: Draft) -> None:
     terms = parse_terms(draft.terms.decode(), ANY_LIMITS)
     loss = -parse_metadata(draft.artefacts.metadata).baseline_score
     rewards = [compute_reward(terms, gain) / WEI_PER_ETHER for gain in (0, 1, loss // 10, loss // 5)]
@@ -57,7 +57,7 @@ def test_written_terms_pay_the_guaranteed_share_for_any_gain_and_everything_at_t
     assert has_plain_gain(draft.artefacts.evaluator)
 
 
-def test_init_states_the_offer_and_the_licence_and_warns_about_luck_and_fees(table: Path, tmp_path: Path) -> None:
+def test_init_explains_the_offer_and_its_risks(table: Path, tmp_path: Path) -> None:
     ended = run_init(table, tmp_path, "--prize", "0.002 ETH")
     out, err = (" ".join(text.split()) for text in (ended.stdout, ended.stderr))
     assert "The best entry that beats the baseline wins at least 0.001 ETH, and all 0.002 ETH if its AUC reaches" in out

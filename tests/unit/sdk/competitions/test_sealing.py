@@ -91,7 +91,7 @@ def test_split_that_would_reveal_labels_cannot_be_repeated_without_them(has_clas
     assert len(hidden & list_hidden_days(guess)) < 0.4 * len(hidden)  # 0.3 by chance
 
 
-def test_split_of_a_table_that_is_sorted_by_class_and_day_cannot_be_repeated_from_the_class_sizes() -> None:
+def test_class_sizes_do_not_reveal_the_split_of_a_sorted_table() -> None:
     def list_hidden_positions(seed: int, **others: np.ndarray) -> set[int]:
         days = np.sort(np.random.default_rng(seed).permutation(2_000).reshape(2, -1)).ravel() + 0.5
         draft = build_competition({"day": days, **others, "price": np.arange(2_000) // 1_000}, OPTIONS)

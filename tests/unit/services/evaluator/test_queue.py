@@ -114,7 +114,7 @@ async def test_request_with_the_same_input_hash_but_other_bytes_is_evaluated_aga
 @pytest.mark.parametrize(
     ("reason", "calls"), [(Reason.TIMEOUT, 1), (Reason.MEMORY, 1), (Reason.CRASH, 1), (Reason.SANDBOX_UNAVAILABLE, 2)]
 )
-async def test_timeouts_and_crashes_are_cached_but_an_unavailable_sandbox_is_not(reason: Reason, calls: int) -> None:
+async def test_failures_are_cached_unless_the_sandbox_is_unavailable(reason: Reason, calls: int) -> None:
     fake = FakeEvaluate(Retry(reason, "test"))
     queue = EvaluationQueue(fake, max_waiting=2)
     for _ in range(2):

@@ -357,7 +357,7 @@ def test_turn_goes_to_the_last_author_of_a_moved_claim_until_the_move_is_retract
     assert site.take(site.now_s + HOUR_S) == [("owner", "TurnStarted"), ("alice", "TurnStarted")]
 
 
-def test_move_is_told_to_both_authors_and_the_win_to_the_new_one_and_its_payee(guaranteed: Site) -> None:
+def test_notifications_follow_a_move_to_the_new_author(guaranteed: Site) -> None:
     site = guaranteed
     site.claim(1, ALICE, 5)
     site.hear(events.ClaimMoved(PROJECT, 1, BOB, bytes(32), Micro(7), OWNER))

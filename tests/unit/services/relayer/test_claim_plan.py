@@ -59,7 +59,7 @@ def test_long_series_of_better_models_is_throttled_but_the_last_gets_its_bond():
 
 
 @pytest.mark.parametrize("can_move", [True, False])
-def test_shortage_of_gas_leaves_one_more_claim_for_the_best_early_model_and_one_for_a_late_one(can_move):
+def test_gas_shortage_reserves_claims_for_early_and_late_models(can_move):
     short = replace(START, can_move=can_move, is_short_of_gas=True, is_scoring_early=True)
     late = [replace(build_model(gain), is_early=False) for gain in range(50, 54)]
     end = receive(short, *map(build_model, range(1, 41)))

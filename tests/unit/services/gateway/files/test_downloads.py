@@ -72,7 +72,7 @@ def open_task(catalog: FakeCatalog, model: BlockId, deadline: int, *, is_competi
 
 
 @pytest.mark.parametrize("conduct", [Conduct.SILENT, Conduct.STALLING, Conduct.LYING])
-def test_among_127_peers_with_one_dead_and_twelve_faulty_a_held_model_is_found_and_a_withheld_one_is_absent(
+def test_availability_is_judged_correctly_among_127_peers_despite_faults(
     conduct: Conduct,
 ) -> None:
     faulty = [*many(1, Conduct.DEAD), *many(12, conduct)]

@@ -290,7 +290,7 @@ async def test_pins_of_projects_that_the_node_never_reports_stay_and_are_served(
 
 
 @simulated
-async def test_gateway_that_restarts_while_its_node_is_down_serves_the_projects_in_its_checkpoint(world: World) -> None:
+async def test_restarted_gateway_serves_its_checkpoint_without_a_node(world: World) -> None:
     world.catalog.open(baseline := world.publish("baseline"))
     world.catalog.is_down = True
     async with world.run() as replicator:

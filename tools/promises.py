@@ -165,7 +165,7 @@ def _read_relayer_and_gateway_routes() -> Iterator[str]:
     from services.gateway.files.private import OwnFiles
     from services.gateway.files.public import PublicFiles
     from services.gateway.files.uploads import FileUploads
-    from services.gateway.handlers import UploadService
+    from services.gateway.handlers import UploadHandlers
     from services.gateway.records.routes import RecordRoutes, build_handshake_route
     from services.relayer.handlers import Api
     from zarathustra.runtime.uploads.receiver import Receiver
@@ -175,7 +175,7 @@ def _read_relayer_and_gateway_routes() -> Iterator[str]:
     services = {
         "relayer": Api.build_routes(stub),
         "gateway": [
-            *UploadService.build_routes(stub),
+            *UploadHandlers.build_routes(stub),
             *PublicFiles.build_routes(stub),
             *FileUploads.build_routes(stub),
             *OwnFiles.build_routes(stub),

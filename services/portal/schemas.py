@@ -431,6 +431,17 @@ class Project:
         return self.competition is not None and not int(self.terms.max_reward)
 
     @property
+    def entry_count(self) -> int:
+        return self.competition.registered_models if self.competition else self.submission_count
+
+    @property
+    def best_score(self) -> int | None:
+        """A competition has a best score only once it is won, because its baseline was scored on training rows."""
+        if self.competition is None:
+            return self.champion_score
+        return self.competition.winner.challenger_score if self.competition.winner else None
+
+    @property
     def is_predictions(self) -> bool:
         """Whether entries are files of predictions. The models on chain are then only lookup tables."""
         return self.data_files is not None and self.data_files.is_predictions

@@ -13,6 +13,7 @@ from services.portal.pages.markdown import find_host
 from services.portal.pages.metric import find_metric
 from services.portal.pages.schedule import find_next_date, list_dates
 from services.portal.projection.reads.story import explain_submission
+from services.portal.schemas import Project
 from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.sentences import capitalize
@@ -59,6 +60,7 @@ class Renderer:
         self._templates.globals.update(
             static=build_static_url,
             submission_name=formatting.format_submission_name,
+            contest_of=get_contest_folder,
             metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
@@ -76,8 +78,14 @@ class Renderer:
         self._templates.globals.update(values)
 
     def render(self, template: str, **values: Any) -> bytes:
-        """Render a template to UTF-8 bytes."""
-        return self._templates.get_template(template).render(values).encode()
+        """Render a template to UTF-8 bytes. A page about a `project` prefers the template in its contest's folder."""
+        own = [f"{get_contest_folder(values['project'])}/{template}"] if "project" in values else []
+        return self._templates.select_template([*own, template]).render(values).encode()
+
+
+def get_contest_folder(project: Project) -> str:
+    """Return the folder with the templates that differ between competitions and continuous projects."""
+    return "competition" if project.competition else "continuous"
 
 
 @cache

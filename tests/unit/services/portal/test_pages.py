@@ -130,7 +130,7 @@ def test_wallet_bundle_matches_its_sources() -> None:
 
 
 def test_cli_commands_shown_on_pages_exist() -> None:
-    pages = "".join(path.read_text() for path in (HERE / "templates").iterdir())
+    pages = "".join(path.read_text() for path in (HERE / "templates").rglob("*.html"))
     commands = re.findall(r"(?m)(?:<code>|%}|^)zarathustra ([a-z]+ [a-z][a-z-]*)", pages)
     assert commands
     for command in commands:

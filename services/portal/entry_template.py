@@ -18,6 +18,7 @@ from services.portal.projection.reads.queries import find_project
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.tensors import INPUT
+from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.evaluators.data_set import DTYPES
 from zarathustra.formats.open_architecture import MAX_OUTPUT
 from zarathustra.formats.spec import ProjectSpec, SpecFile
@@ -62,7 +63,7 @@ class EntryTemplates:
     async def on_template(self, request: web.Request) -> web.Response:
         async with self._database.read() as connection:
             project = await find_project(connection, read_request(request, has_parts=False).get_number("project"))
-        if not (project.is_predictions and project.about and (preprocessing := project.about.preprocessing_cid)):
+        if not (project.entry is PREDICTIONS and project.about and (preprocessing := project.about.preprocessing_cid)):
             raise Invalid(Reason.NOT_FOUND, "the project takes no files of predictions")
         terms = project.terms
         cids: Mapping[SpecFile, str] = {

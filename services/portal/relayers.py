@@ -27,6 +27,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
+from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.relaying.client import RelayerClient, is_genuine_name, is_genuine_team, verify_code
 from zarathustra.relaying.codec import decode
 from zarathustra.relaying.history import clean_row
@@ -136,7 +137,7 @@ class Relayers:
 
     def takes_uploads(self, project: Project) -> bool:
         """Return whether a visitor without a wallet can enter a file of predictions now."""
-        is_open = project.is_predictions and not project.obstacle and self._has_public_node
+        is_open = project.entry is PREDICTIONS and not project.obstacle and self._has_public_node
         return is_open and bool(self.find_free_entry(project)) and self.takes_encrypted(project)
 
     def has_board(self, project_id: int) -> bool:

@@ -10,6 +10,7 @@ from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta
 
+from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata_changes import Edit
 from zarathustra.formats.preprocessing import DataLink
@@ -442,9 +443,13 @@ class Project:
         return self.competition.winner.challenger_score if self.competition.winner else None
 
     @property
-    def is_predictions(self) -> bool:
-        """Whether entries are files of predictions. The models on chain are then only lookup tables."""
-        return self.data_files is not None and self.data_files.is_predictions
+    def entry(self) -> EntryTraits:
+        return PREDICTIONS if self.data_files and self.data_files.is_predictions else MODEL
+
+    @property
+    def has_usage(self) -> bool:
+        """Whether entries differ in size and cost, so that pages show both."""
+        return self.ceilings is not None and self.entry.is_runnable
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from typing import Final
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
-from zarathustra.formats.entry_traits import PREDICTIONS
+from zarathustra.formats import entry_traits
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
@@ -29,7 +29,7 @@ BRIEF: Final = "brief.md"
 FENCE: Final = "~~~~"  # around the owner's text
 
 PAGE: Final = """\
-# Enter a model in project {project_id}
+# Enter project {project_id}
 
 **{invitation}**
 
@@ -148,16 +148,16 @@ where it stopped and never pays twice. Do that soon: a model that is not reveale
 ## 6. Withdraw"""
 
 COMPETITION_RULES: Final = """\
-This is a competition with at most one winner. You register a hash of your model before the deadline, and pay only
-gas. The owner then releases the test set, and you score your model on it yourself. If it beats the baseline, you
-claim that gain and put up the bond. Operators verify the best claim, and its author is paid. Your model stays on
+This is a competition with at most one winner. You register a hash of your entry before the deadline, and pay only
+gas. The owner then releases the test set, and you score your entry on it yourself. If it beats the baseline, you
+claim that gain and put up the bond. Operators verify the best claim, and its author is paid. Your entry stays on
 your machine unless it is your claim's turn to be verified.
 
 {promise}"""
 
 MARGIN: Final = """\
 A margin for luck is subtracted from your improvement, and the rest is your proven gain. The margin depends on the
-model, and is larger on a small test set."""
+entry, and is larger on a small test set."""
 
 COMPETITION_STEPS: Final = """\
 {folder}
@@ -168,8 +168,8 @@ COMPETITION_STEPS: Final = """\
 zarathustra submission dry-run {project_id} project-{project_id}/{model}
 ```
 
-Before the release, this only shows that the file is valid and what it scores on training rows. That cannot tell
-you whether you will win, so judge by your validation split. After the release, it gives the exact verdict.
+Before the release, this shows that the file is valid. No score on training rows can tell you whether you will win,
+so judge by your validation split. After the release, it gives the exact verdict.
 
 """
 
@@ -193,9 +193,9 @@ zarathustra submission resume --wait
 {release}.{check}
 `zarathustra project show {project_id}` tells you whether claims are open.
 
-The command downloads the test set and scores your model locally, bit for bit as operators will. If the model does
+The command downloads the test set and scores your entry locally, bit for bit as operators will. If the entry does
 not beat the baseline, you are done and pay nothing. If it does, the command claims the gain with the bond, waits
-for your turn, and then reveals the model, or takes the refund if a better claim wins. Leave it running: when your
+for your turn, and then reveals the entry, or takes the refund if a better claim wins. Leave it running: when your
 turn comes you have {turn} to reveal. It is safe to stop it and run it again.
 
 | your claim | your bond of {bond} |
@@ -203,7 +203,7 @@ turn comes you have {turn} to reveal. It is safe to stop it and run it again.
 | is verified | comes back, and you get the prize |
 | is beaten by a better claim that is verified | is refunded |
 | is false, or you miss your turn | is lost |
-| cannot be downloaded by operators | is lost; the running command uploads your model again if needed |{expiry}"""
+| cannot be downloaded by operators | is lost; the running command uploads your entry again if needed |{expiry}"""
 
 WITHDRAW: Final = "\n\n## 7. Withdraw"
 CHECK: Final = " Operators then score the baseline on it, and claims open with their verdict."
@@ -250,6 +250,10 @@ class Brief:
     has_release_key: bool = False  # whether entries can be encrypted
     slots: int = 0  # the entries per account that count in a competition by invitation
     wheel_url: str = ""  # of a portal's client wheel
+
+    @property
+    def entry(self) -> entry_traits.EntryTraits:
+        return entry_traits.PREDICTIONS if self.predictions else entry_traits.MODEL
 
     @property
     def network_source(self) -> str:
@@ -325,7 +329,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         when = "lent by the relayer" if brief.is_free else "only if you claim a gain"
         terms = {"bond": f"{brief.bond}, {when}", "deadline": _write_deadline(brief)}
         facts |= {**_describe_best_model(brief), **terms}
-    return {**facts, "licence of a winning model": f"`{licence}`" if licence else "not stated"}
+    return {**facts, f"licence of the winning {brief.entry.licensed}": f"`{licence}`" if licence else "not stated"}
 
 
 def _describe_metric(measure: Measure) -> str:
@@ -384,7 +388,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         counting=_describe_counting(brief),
         folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
         project_id=brief.project_id,
-        model=PREDICTIONS.file if brief.predictions else MODEL,
+        model=brief.entry.file,
         bond=brief.bond,
         deadline=_write_deadline(brief),
         claim_period=f"within {format_duration(periods.claim_time)} of {start}" if periods else f"soon after {start}",
@@ -439,7 +443,7 @@ def write_competition_invitation(
     if prize is not None:
         return f"{prize.describe()} Register by {format_date(deadline)}."
     beat = f"beat the baseline's {measure.name} on the hidden test set by {measure.format_gain(min_gain)}"
-    return f"Register by {format_date(deadline)}, {beat}, and get {reward} if your model is the best."
+    return f"Register by {format_date(deadline)}, {beat}, and get {reward} if your entry is the best."
 
 
 def format_micro_score(score: Micro) -> str:

@@ -4,9 +4,9 @@ from typing import Final
 
 FREE_RULES: Final = """\
 This is a competition with at most one winner. Entering is free: a relayer pays the gas. You register a hash of your
-model before the deadline. The owner then releases the test set, and you score your model on it yourself. If it beats
+entry before the deadline. The owner then releases the test set, and you score your entry on it yourself. If it beats
 the baseline, you send it to the relayer, which claims that gain for you and puts up the bond. Operators verify the
-best claim, and its author is paid. Your model stays on your machine until the deadline has passed.
+best claim, and its author is paid. Your entry stays on your machine until the deadline has passed.
 
 {promise}"""
 
@@ -51,15 +51,15 @@ and sends any prize to that address. You must trust it: it could register a copy
 
 ENCRYPTED_RULES: Final = """\
 This is a competition with at most one winner. Entering is free, and takes one command. It registers a hash of your
-model, and leaves the model with relayers, encrypted with a key that is released with the test set. The relayers then
-score all models, and claim the prize for the best. Operators verify that claim, and the prize goes to your wallet.
+entry, and leaves the entry with relayers, encrypted with a key that is released with the test set. The relayers then
+score all entries, and claim the prize for the best. Operators verify that claim, and the prize goes to your wallet.
 
 {promise}"""
 
 CLASS_RULES: Final = """\
 This competition is by invitation, and has no prize and no bond. Entering takes one command. It registers a hash of
-your model, and leaves the model with relayers, encrypted with a key that is released with the test set. The relayers
-then score and rank all models."""
+your entry, and leaves the entry with relayers, encrypted with a key that is released with the test set. The relayers
+then score and rank all entries."""
 
 CLASS_ACCOUNT: Final = """\
 ```sh

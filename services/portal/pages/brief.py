@@ -21,6 +21,7 @@ from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Periods
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.kinds.predictions import description as predictions
 from zarathustra.kinds.registry import find_guide
 from zarathustra.starter_kit.brief import Brief, write_brief
@@ -92,12 +93,12 @@ class Briefs:
 
 def _describe_predictions(project: Project) -> str:
     """Say how to make an entry in a competition on predictions; empty for any other project."""
-    if project.data_files is None or not project.is_predictions:
+    if project.data_files is None or project.entry is not PREDICTIONS:
         return ""
     elsewhere = "\nThe owner hosts more data elsewhere. The folder's `brief.md` has the links and their hashes.\n"
     return predictions.FOLDER.format(
         data=predictions.DATA_FOLDER,
-        predictions=predictions.PREDICTIONS,
+        predictions=PREDICTIONS.file,
         columns="the ids and columns of sample_submission.csv",
         links=elsewhere if project.data_files.links else "",
         project_id=project.project_id,

@@ -98,8 +98,8 @@ class DataPages:
         project, name = await self._find_project(request), request.match_info["name"]
         if self._send_attachment and project.data_files and name in project.data_files.attachments:
             return await self._send_attachment(request)
-        if output is Output.ONNX and project.is_predictions:
-            raise Invalid(Reason.NOT_FOUND, "the entries are files of predictions, so there is no model to export")
+        if output is Output.ONNX and not project.entry.is_runnable:
+            raise Invalid(Reason.NOT_FOUND, "the entries are files of predictions, so there is nothing to export")
         if output is Output.ONNX and project.champion_cid is None:
             raise Invalid(Reason.NOT_FOUND, "the project has no champion yet")
         if output is not Output.ONNX and name not in list_tables(project, await self._find_preview(request, project)):

@@ -19,6 +19,7 @@ from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import CHECKED_VERSION, ClaimStatus, Phase
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
+from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.measures import OWN_CODE
 from zarathustra.starter_kit.prize import describe_guarantee, describe_weaker_rules
 
@@ -89,7 +90,7 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
         return f"{capitalize(project.obstacle)}."
     if project.is_class and not prize:
         return "There is no prize: entries are ranked on the hidden test set."
-    rule = prize.rule if prize else f"The best model that beats the baseline wins {_show_reward(project)}."
+    rule = prize.rule if prize else f"The best entry that beats the baseline wins {_show_reward(project)}."
     return f"{rule} {capitalize(project.obstacle)}." if project.obstacle else rule
 
 
@@ -132,7 +133,7 @@ def describe_test_data(project: Project) -> str:
                 f"Public. Each submission is scored on {samples} from the {measure.rows:,} rows that anyone can "
                 "download. Contributors can memorize them, so a good score does not prove that a model generalizes."
             )
-        case DataSource.HIDDEN if project.is_predictions:
+        case DataSource.HIDDEN if project.entry is PREDICTIONS:
             is_released = project.competition and project.competition.test_set_digest
             state = "were hidden until registration had closed" if is_released else "are known only to the owner"
             return f"The inputs are public. The labels of the {measure.test_rows:,} test rows {state}."

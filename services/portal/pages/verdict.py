@@ -71,9 +71,9 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
     if one.is_check:
         return explain_submission(one)
     if one.reward_status == "RETURNED":
-        return "A dispute overturned the verdict that this model had won."
+        return "A dispute overturned the verdict that this entry had won."
     if one.outcome is None:
-        return "The model is not revealed yet." if one.status == "COMMITTED" else "The model is not scored yet."
+        return "The entry is not revealed yet." if one.status == "COMMITTED" else "The entry is not scored yet."
     if story.claim is not None and one.outcome != "UNAVAILABLE":
         return _describe_claim_verdict(one, story.claim, project)
     return _describe_outcome(one, project, metric)
@@ -87,7 +87,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
             won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
             return f"The model beat the champion's {metric.name} by at least {proven}, and it won {won}."
         case "NOT_IMPROVED" if one.index == 0:
-            return "The owner's initial model, accepted as the first champion."
+            return "The owner's baseline, accepted as the first champion."
         case "NOT_IMPROVED" if (one.gain_lower_bound or 0) > 0:
             return f"The model beat the champion's {metric.name} by at least {proven}, but needed {needed} to win."
         case "NOT_IMPROVED":
@@ -100,7 +100,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
         case "UNREVEALED":
             return f"The model was not revealed, so {cost}."
         case "UNAVAILABLE":
-            return "No operator could download the model."
+            return "No operator could download the entry."
         case _:
             return "The submission ended without a score, and the bond was refunded."
 
@@ -114,7 +114,7 @@ def _describe_claim_verdict(submission: Submission, claim: Claim, project: Proje
         prize = (
             format_token_amount(submission.reward, project.token, project.unit) if submission.reward else "the prize"
         )
-        return f"The model improved the baseline's {metric.name} {scores}, and won {prize}."
+        return f"The entry improved the baseline's {metric.name} {scores}, and won {prize}."
     claimed, proven = metric.gain(claim.gain), metric.gain(bound)
     if claimed == proven:  # one millionth decides whether a claim is true
         claimed, proven = (f"{abs(metric.factor) * gain / ONE:,.12g}" for gain in (claim.gain, bound))

@@ -79,7 +79,7 @@ const REVERTS = {
   NothingWithheld: "The reward has already been released.",
   NotOvertaken: "You can only forfeit if a new champion has appeared since you paid the bond.",
   NotProjectOwner: "Only the project's owner can do this.",
-  OpeningFailed: "Operators cannot start an evaluation now, so your model stays private. Try again shortly.",
+  OpeningFailed: "Operators cannot start an evaluation now, so your entry stays private. Try again shortly.",
   PausedUntil: "The network is paused. Try again when the pause is over.",
   PoolAboveCap: "The reward pool would exceed this network's cap on prizes.",
   ProjectNotOpen: "The project is not open.",

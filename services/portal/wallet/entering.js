@@ -12,7 +12,7 @@ import { fetchJson } from "./requests.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
-const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the model. You need both to claim a prize yourself.";
+const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the entry. You need both to claim a prize yourself.";
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
 export async function enter(session, options) {
@@ -52,7 +52,7 @@ export async function register(session, options) {
     prepare();
     await registerForFree(session, options.relayer, project, entry);
   } else {
-    await send(session, "Register the model", project.market.holdout.call("register", ...args), {
+    await send(session, "Register the entry", project.market.holdout.call("register", ...args), {
       text: options.promise,
       rows: { "Bond now": "none", "Bond if you claim a win later": project.currency.format(project.bond) },
       warning: DOWNLOADS,
@@ -69,7 +69,7 @@ export async function register(session, options) {
   }
   return {
     text:
-      `${registered}. Check that your downloads have both the ticket (.json) and the model (.safetensors). ` +
+      `${registered}. Check that your downloads have both the ticket (.json) and the entry (.safetensors). ` +
       "To claim the prize after the deadline, run:",
     command: "zarathustra submission resume --wait --tickets ~/Downloads",
     link,
@@ -87,7 +87,7 @@ async function leaveModel(session, { relayer, releaseKey }, project, entry, mode
 
 // Refuse a file that operators would refuse, before it costs a bond.
 async function readModel(dialog, { project, model }) {
-  dialog.say("Checking the model…");
+  dialog.say("Checking the file…");
   const expected = await fetchJson(`/v1/projects/${project}/parameters`);
   if (model.size > expected.max_bytes) {
     throw new Error(`The file is too large: the limit is ${expected.max_bytes.toLocaleString("en")} bytes.`);

@@ -73,7 +73,7 @@ export async function releaseTestSet(session, options) {
 
 export async function close(session, { project, warning }) {
   const { id, market } = await session.wallet.fetchProject(project);
-  const text = "A closed project accepts no more models, and cannot be reopened. Pending submissions are still paid.";
+  const text = "A closed project accepts no more entries, and cannot be reopened. Pending submissions are still paid.";
   await send(session, "Close the project", market.call("closeProject", id), { text, warning });
   return { text: "The project is closed. You can withdraw the escrow once no submission is pending." };
 }

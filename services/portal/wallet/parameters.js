@@ -38,7 +38,7 @@ export function validateModelFile(file, ops) {
   try {
     used = JSON.parse(split(file).header.__metadata__.graph).nodes.map((node) => node.op);
   } catch {
-    throw new Error("This project takes a converted model file: write one with `submission dry-run --save`.");
+    throw new Error("This project takes a converted file: write one with `submission dry-run --save`.");
   }
   const refused = used.filter((op) => !ops.includes(op));
   if (refused.length) throw new Error(`The project does not allow the op ${refused[0]}.`);

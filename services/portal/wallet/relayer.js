@@ -40,7 +40,7 @@ export class Relayer {
   post(path, fields, model) {
     const text = JSON.stringify({ account: this.wallet.account, ...fields });
     if (!model) return this.request(path, { method: "POST", body: text });
-    const showProgress = this.dialog.startUpload("the model");
+    const showProgress = this.dialog.startUpload("the entry");
     const onProgress = (fraction) => showProgress(this.url, fraction);
     return uploadFile(this.url, `/v1/${path}`, model, { headers: { "X-Signed-Message": text }, onProgress });
   }

@@ -52,7 +52,7 @@ async function isUnpayable(project) {
 
 async function cancel(session, project, index) {
   await send(session, "Cancel the submission", project.market.call("advance", project.id, BigInt(index - project.head + 1)), {
-    text: "The project can no longer pay for this submission. Your model stays private, and the whole bond comes back.",
+    text: "The project can no longer pay for this submission. Your entry stays private, and the whole bond comes back.",
     rows: { Bond: project.currency.format(project.bond) },
   });
   return { text: `Submission ${index} is cancelled. The bond is ready to withdraw.` };
@@ -64,8 +64,8 @@ async function askForFiles(session, project, commitment) {
 }
 
 function askForModel(dialog, cid) {
-  const text = "Choose the model that you entered. The command line keeps a copy next to the ticket.";
-  return dialog.askForFile("Model file", { text, accept: ".safetensors" }, async (file) => {
+  const text = "Choose the file that you entered. The command line keeps a copy next to the ticket.";
+  return dialog.askForFile("Entry file", { text, accept: ".safetensors" }, async (file) => {
     const content = await readBytes(file);
     if (computeCid(content) !== cid) throw new Error("This is not the file that you entered.");
     return content;
@@ -81,8 +81,8 @@ async function reveal(session, project, { index, uploadUrl }, { ticket, content 
     isUrgent = (await countBlocksLeft(session.wallet, project, index)) <= LAST_BLOCKS;
     if (!isUrgent) await upload().catch((error) => confirmWithoutUpload(session.dialog, error));
   };
-  await send(session, "Reveal the model", project.market.call("reveal", project.id, index, ticket.parameters_cid, ticket.salt), {
-    text: "This uploads your model, makes it public, and starts its evaluation.",
+  await send(session, "Reveal the entry", project.market.call("reveal", project.id, index, ticket.parameters_cid, ticket.salt), {
+    text: "This uploads your entry, makes it public, and starts its evaluation.",
     warning: "If you do not reveal it before the deadline, you lose the bond.",
     prepare,
   });
@@ -93,8 +93,8 @@ function confirmWithoutUpload(dialog, error) {
   return dialog.confirm("Reveal without the upload", {
     text: `The upload failed. ${error.message}`,
     warning:
-      "If there is time, cancel and try again. Otherwise reveal now, and upload the model from your account page at " +
-      "once: operators cannot score a model that they cannot fetch.",
+      "If there is time, cancel and try again. Otherwise reveal now, and upload the entry from your account page at " +
+      "once: operators cannot score an entry that they cannot fetch.",
   });
 }
 
@@ -111,13 +111,13 @@ export async function uploadAgain(session, { project, cid, uploadUrl }) {
   const entry = findEntry(session.wallet, await session.wallet.fetchProject(project), cid);
   const content = await askForModel(session.dialog, cid);
   await (entry ? uploads.putModel(content, entry.ticket) : uploads.putRevealedModel(content));
-  return { text: "The model is uploaded." };
+  return { text: "The entry is uploaded." };
 }
 
 export async function forfeit(session, options) {
   const { id, market, currency, bond, fee } = await session.wallet.fetchProject(options.project);
   await send(session, "Forfeit", market.call("forfeit", id, Number(options.index)), {
-    text: "This ends the submission without revealing your model.",
+    text: "This ends the submission without revealing your entry.",
     rows: { "You lose": currency.format(fee), "You get back": currency.format(bond - fee) },
   });
   return { text: `Submission ${options.index} is forfeited. The rest of the bond is ready to withdraw.` };
@@ -175,7 +175,7 @@ export async function takeTurn(session, options) {
   const files = await askForFiles(session, project, (await fetchClaim(project, options.claim)).commitment);
   if (await hasCheck(project)) return enterAndReveal(session, project, options, files);
   if (!(await fetchIndex())) {
-    const text = "This is the first of two transactions. The second one reveals your model.";
+    const text = "This is the first of two transactions. The second one reveals your entry.";
     await send(session, "Start the verification", holdout.call("enter", project.id), { text });
   }
   return finishSubmission(session, { ...options, index: await fetchIndex() }, files);
@@ -189,14 +189,14 @@ async function enterAndReveal(session, project, { uploadUrl }, { ticket, content
     await upload.catch((error) => confirmWithoutUpload(session.dialog, error));
   };
   const call = market.holdout.call("enterAndReveal", id, ticket.parameters_cid, ticket.salt);
-  await sendInTime(session, project, "Reveal the model", call, {
-    text: "This uploads your model, makes it public, and starts its verification.",
+  await sendInTime(session, project, "Reveal the entry", call, {
+    text: "This uploads your entry, makes it public, and starts its verification.",
     warning: "If you do not reveal it before the deadline, you lose the bond.",
     prepare,
   });
   const { index } = await market.holdout.read("competitionOf", id);
   return {
-    text: "Your model is revealed. If operators give no verdict for days, your account page will ask you to extend.",
+    text: "Your entry is revealed. If operators give no verdict for days, your account page will ask you to extend.",
     link: ["Follow the verification", `/projects/${id}${index ? `/submissions/${index}` : ""}`],
   };
 }

@@ -23,12 +23,12 @@ export class ProjectUploads {
 
   // The salt proves that it is this model's turn, which exempts it from quotas that others can use up.
   putModel(content, ticket) {
-    return this.#put("the model", "submissions", content, { query: `?cid=${ticket.parameters_cid}&salt=${ticket.salt}` });
+    return this.#put("the entry", "submissions", content, { query: `?cid=${ticket.parameters_cid}&salt=${ticket.salt}` });
   }
 
   // Without its ticket, gateways take a model as a file that the chain names.
   putRevealedModel(content) {
-    return this.#put("the model", "submissions", content, { query: `?cid=${computeCid(content)}`, gatewayPath: "/v1/files" });
+    return this.#put("the entry", "submissions", content, { query: `?cid=${computeCid(content)}`, gatewayPath: "/v1/files" });
   }
 
   putTestSet(content, { isReleased }) {

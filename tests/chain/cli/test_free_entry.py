@@ -27,6 +27,7 @@ from tests.kit.portable_python import run_portably, unpack_client
 from tests.kit.relayer import RELAYER, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
+from tests.kit.wording import find_model_words
 from zarathustra import Zarathustra
 from zarathustra.chain.abi import MODEL_SUBMISSION
 from zarathustra.chain.contracts import SendingContract
@@ -44,6 +45,9 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d"
+INIT_PREDICTIONS = (
+    "project init guess --predictions --data files --solution solution.csv --deadline 30d --prize '500 USDC'"
+)
 WALLET = "0x" + "77" * 20
 
 
@@ -74,11 +78,12 @@ class Network:
         project = load_project(Path("waves"))
         return replace(self.contest, artefacts=project.artefacts, test_set=project.test_set)
 
-    async def release(self, contest: Contest) -> None:
+    async def release(self, contest: Contest) -> str:
         await contest.warp((await contest.fetch()).release_from)
-        await self.run("owner", "project release-test-set 1")
+        output = await self.run("owner", "project release-test-set 1")
         [baseline] = await score_test_set(contest.artefacts, contest.test_set)
         await contest.end_check(Verdict(baseline.code, baseline.champion_score, baseline.challenger_score))
+        return output
 
     def read_brief(self) -> str:
         return (self.contest.folder / "entry" / "brief.md").read_text()
@@ -244,6 +249,35 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert len(load((await fetch_finished_round(contest.reader, 1)).artefacts.data)["x"]) == 1_200 + 200
 
 
+async def test_no_command_or_file_calls_predictions_a_model(network: Network) -> None:
+    async def run(user: str, *commands: str, status: int = 0) -> None:
+        for command in commands:
+            assert find_model_words(await network.run(user, command, status=status)) == [], command
+
+    write_solution()
+    await run("owner", INIT_PREDICTIONS, "project check guess", "project publish guess --yes")
+    await network.contest.market.certify(Verdict())
+    looking = ("project show 1", "project leaderboard 1", "submission dry-run 1 solution.csv", "submission list")
+    await run("ada", "project list", "project pull 1 entry", "submission quote 1", "submission submit 1 solution.csv")
+    await run("ada", f"submission submit 1 solution.csv --pay-to {WALLET}", "submission resume", *looking)
+    await run("ada", "submission submit 1 waves.csv", "submission submit 1 password", status=1)
+
+    project = load_project(Path("guess"))
+    contest = replace(network.contest, artefacts=project.artefacts, test_set=project.test_set)
+    assert find_model_words(await network.release(contest)) == []
+    await verify_best_claim(contest)
+    await run("ada", "submission resume", "submission show 1 0", "submission show 1 2", *looking)
+    for name in ("guess/terms.toml", "guess/metadata.json", "entry/brief.md"):
+        assert find_model_words((contest.folder / name).read_text()) == [], name
+
+
+def write_solution() -> None:
+    rows = pd.read_csv("waves.csv").rename(index="Köln {}".format).rename_axis("id")
+    Path("files").mkdir()
+    rows["x"].to_csv("files/test.csv")
+    rows["y"].to_csv("solution.csv")
+
+
 FIRST_NOTEBOOK = """
 account = zarathustra.connect(URL)
 print(account.save_secret(), account)
@@ -269,12 +303,8 @@ main(["submission", "list"])
 
 async def test_secret_and_model_file_win_from_a_fresh_notebook_without_linux(network: Network, tmp_path) -> None:
     contest, client = await network.publish(f"{INIT} --prize '500 USDC'"), unpack_client(tmp_path / "client")
-    rows = pd.read_csv("waves.csv").rename(index="Köln {}".format).rename_axis("id")
-    (tmp_path / "files").mkdir()
-    rows["x"].to_csv("files/test.csv")
-    rows["y"].to_csv("solution.csv")
-    init = "project init guess --predictions --data files --solution solution.csv --deadline 30d --prize '500 USDC'"
-    await network.run("owner", init)
+    write_solution()
+    await network.run("owner", INIT_PREDICTIONS)
     await network.run("owner", "project publish guess --yes")
     await contest.market.certify(Verdict())
     website = web.Application()

@@ -79,7 +79,7 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
 
 
 def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:
-    if measure.is_predictions:
+    if not measure.entry.is_runnable:
         return {"predictions": "valid: operators can score them", "verdict": "unknown until the labels are released"}
     return {
         "model": "valid: operators can score it",
@@ -102,7 +102,7 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
         "outcome": f"{trial.outcome.name}: {verdict}",
         "scored on": "the released test set, exactly as operators score it",
         "baseline": measure.format_score(trial.champion_score),
-        "your predictions" if measure.is_predictions else "your model": measure.format_score(trial.challenger_score),
+        f"your {measure.entry.noun}": measure.format_score(trial.challenger_score),
         "gain": measure.format_gain(trial.challenger_score - trial.champion_score) + proof,
         "reward": f"{reward}, if it was registered before the deadline, is claimed in time "
         "(by a relayer or `submission resume --wait`), "

@@ -13,23 +13,23 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         Outcome.NONE: "The submission is not final.",
         Outcome.IMPROVED: (
-            "The model is the new champion. Its contributor gets the bond back and the reward, which may first be "
+            "The entry is the new champion. Its contributor gets the bond back and the reward, which may first be "
             "withheld for a dispute period."
         ),
         Outcome.NOT_IMPROVED: (
-            "The model did not provably improve on the champion by the minimum gain. The bond comes back minus "
-            "the fee unless the owner pays it. Try a model with `zarathustra submission dry-run` before you submit it."
+            "The entry did not provably improve on the champion by the minimum gain. The bond comes back minus "
+            "the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` before you submit it."
         ),
         Outcome.WORSE: (
-            f"The model is clearly worse than the champion, and the bond is lost. {_OVERTAKEN} Try a model with "
+            f"The entry is clearly worse than the champion, and the bond is lost. {_OVERTAKEN} Try an entry with "
             "`zarathustra submission dry-run` before you submit it."
         ),
         Outcome.INVALID: (
-            "Operators could not score the model, and the bond is lost. Try a model with "
+            "Operators could not score the entry, and the bond is lost. Try an entry with "
             "`zarathustra submission dry-run` before you submit it."
         ),
         Outcome.UNAVAILABLE: (
-            "No operator could fetch the weights. The bond comes back minus the fee. Keep the file on a node that "
+            "No operator could fetch the entry. The bond comes back minus the fee. Keep the file on a node that "
             "others can reach, and submit it again."
         ),
         Outcome.EVALUATOR_FAILED: (
@@ -38,14 +38,14 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
         ),
         Outcome.EXPIRED: (
             "None of its tasks got a verdict in time. The bond comes back minus the fee if no machine could finish the "
-            "model. Submit it again."
+            "entry. Submit it again."
         ),
         Outcome.CANCELLED: (
             "The project could not evaluate the submission: its funds ran out, it was suspended, or no task could "
             "open. The bond comes back."
         ),
         Outcome.UNREVEALED: (
-            f"The model was forfeited or not revealed in time, and the bond is lost. {_OVERTAKEN} After an "
+            f"The entry was forfeited or not revealed in time, and the bond is lost. {_OVERTAKEN} After an "
             "interruption, run `zarathustra submission resume` at once."
         ),
     }

@@ -5,11 +5,11 @@ from enum import Enum, auto
 from typing import Final
 
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.preprocessing import PredictionFiles
 
 DATA_FOLDER: Final = "data"  # in a pulled project
-PREDICTIONS: Final = "predictions.csv"
 PROMISE: Final = (
     "The prize buys predictions and a promise. The winner is asked to deliver its code, but no contract can enforce "
     "that, or check that the code is any good."
@@ -23,8 +23,7 @@ MAX_NAMES: Final = 8
 
 FOLDER: Final = """\
 The owner's files are in `{data}/`. Use any method and any hardware, and write `{predictions}` beside
-`sample_submission.csv`, which lists the ids and has the right columns. Rows are matched by id, in any order. Wherever
-this page says "model", it means your file of predictions.
+`sample_submission.csv`, which lists the ids and has the right columns. Rows are matched by id, in any order.
 
 ~~~~text
 An entry is a table with {columns}.
@@ -90,7 +89,7 @@ def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metri
     links = "\n".join(f"- <{link.url}>: `{link.sha256}`" for link in setup.links)
     return FOLDER.format(
         data=DATA_FOLDER,
-        predictions=PREDICTIONS,
+        predictions=PREDICTIONS.file,
         columns=describe_columns(setup, metric),
         links=LINKS.format(links=links) if links else "",
         project_id=project_id,

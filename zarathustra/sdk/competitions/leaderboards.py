@@ -93,7 +93,7 @@ class Leaderboards:
         winner = next((row for row in ranking.rows if row.is_winner), None)
         if winner is not None and winner.code is not None:
             return f"\nThe winner's code, which nobody has checked: {winner.code.url}"
-        return "\nThe winner has not delivered its code." if winner and self.measure.is_predictions else ""
+        return "\nThe winner has not delivered its code." if winner and self.measure.entry.owes_code else ""
 
     def _describe_public(self, board: Board, limit: int, account: Address | None) -> str:
         title = f"Public leaderboard on {board.split_rows:,} rows, with rounded scores."

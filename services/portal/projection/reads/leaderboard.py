@@ -26,7 +26,7 @@ async def read_usages(
     connection: AsyncConnection, project: Project, shown: Iterable[Submission]
 ) -> dict[int, ModelSummary]:
     """Return the file size and compute cost of the submitted models measured so far, by submission index."""
-    if project.ceilings is None:
+    if not project.has_usage:
         return {}
     names = {one.index: f"{project.terms.architecture_cid}/{one.parameters_cid}" for one in shown if one.parameters_cid}
     query = select(files.c.cid, files.c.document).where(files.c.kind == USAGE, files.c.cid.in_(names.values()))

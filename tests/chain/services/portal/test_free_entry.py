@@ -67,7 +67,7 @@ async def scene(
                     entrant = await Visitor.create(tab, site, compute_address(KEY), anvil.url, tmp_path / "entrant")
                     entrant.wallet.key = KEY
                     await site.wait_for("/v1/projects/1/parameters", "tensors")
-                    await site.wait_for("/projects/1/enter", "Leave the model with the relayers")
+                    await site.wait_for("/projects/1/enter", "Leave the entry with the relayers")
                     yield Scene(contest, relayer, entrant)
 
 
@@ -77,7 +77,7 @@ async def test_entrant_without_eth_registers_takes_a_name_and_has_its_prize_sent
     await entrant.open("/projects/1")
     await entrant.inspect("You need no ETH")
     await entrant.follow("Register a model")
-    await entrant.tab.get_by_label("Leave the model with the relayers").uncheck()
+    await entrant.tab.get_by_label("Leave the entry with the relayers").uncheck()
     await entrant.submit(BEST)
     await entrant.inspect("Pay the network fee myself")
     await entrant.finish("Register for free", result="Your entry is registered")

@@ -160,7 +160,7 @@ async def test_next_entrant_of_a_0_3_0_competition_unblocks_it_and_takes_its_tur
     await entrant.finish("Unblock the queue", result="The overdue step has ended")
     await entrant.sees("It is your turn")
     await choose_files(entrant, contest, 1, GOOD)
-    await entrant.finish("Start the verification", "Reveal the model", result="Submission 1 is revealed")
+    await entrant.finish("Start the verification", "Reveal the entry", result="Submission 1 is revealed")
     await contest.verify()
     await entrant.site.wait_for("/projects/1/submissions/1", "and won")
     await entrant.open("/projects/1/submissions/1")
@@ -185,7 +185,7 @@ async def test_claimant_prolongs_its_turn_while_the_token_is_paused_and_extends_
     assert (await contest.fetch()).turn_until > turn_until
     await cast.usdc.set_paused(False)
     await choose_files(entrant, contest, 0, BEST)
-    await entrant.finish("Reveal the model", result="Your model is revealed")
+    await entrant.finish("Reveal the entry", result="Your entry is revealed")
 
     for _ in range(4):
         task = await market.open_task()
@@ -238,7 +238,7 @@ async def choose_files(entrant: Visitor, contest: Contest, number: int, model: b
     (ticket,) = (contest.folder / f"tickets of entrant {number}").glob("*.json")
     await entrant.press("Reveal")
     await entrant.choose("Ticket file", ticket.read_bytes())
-    await entrant.choose("Model file", model)
+    await entrant.choose("Entry file", model)
 
 
 async def tour(visitor: Visitor, pages: dict[str, str]) -> None:
@@ -286,7 +286,7 @@ async def register(cast: Cast) -> None:
     await cast.loser.finish(result="This file is the project's baseline")
     for entrant, model in ((cast.winner, BEST), (cast.loser, GOOD)):
         await entrant.submit(model)
-        await entrant.finish("Register the model", result="Your entry is registered")
+        await entrant.finish("Register the entry", result="Your entry is registered")
         await until(lambda entrant=entrant: len(entrant.saved) == 2)
         await entrant.open_account()
     await cast.winner.sees("Coming up 1 Score your entry and claim")
@@ -329,8 +329,8 @@ async def win(cast: Cast) -> None:
     await winner.open_todo("It is your turn")
     await winner.inspect("It is your turn")
     await winner.press("Reveal")
-    await winner.choose("Model file", BEST)
-    await winner.finish("Reveal the model", result="Your model is revealed")
+    await winner.choose("Entry file", BEST)
+    await winner.finish("Reveal the entry", result="Your entry is revealed")
     await contest.verify()
     await winner.press("Record the result")
     await winner.finish("Record the result", result="The result is recorded")

@@ -17,6 +17,7 @@ from tests.kit.portal.uploads import UploadScene, open_upload_scene
 from tests.kit.prediction_files import build, get_template, make_solution
 from tests.kit.relayer import fetch_balance, let_the_relayer_win, release_with_real_check
 from tests.kit.waiting import until
+from tests.kit.wording import find_model_words
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.core import digests
 from zarathustra.core.types import Address
@@ -65,6 +66,7 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         assert "Place 1 of 1" in result
         assert DONE in result
         await visitor.inspect("<b>boosted</b> trees")
+        assert find_model_words(refusal + await visitor.tab.inner_text("main")) == []
         key = parse_secret((await scene.download("Download the backup")).read_text())
         await visitor.tab.close()
 

@@ -100,7 +100,7 @@ async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Sce
     await user.is_told("zarathustra submission dry-run 1")
     await user.inspect("You lose the whole bond if")
     assert not user.wallet.sent
-    await user.finish("Pay the bond", "Reveal the model", result="Submission 1 is revealed")
+    await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
     assert await scene.market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL)) == MODEL
 
     await scene.market.certify(IMPROVED)
@@ -161,8 +161,8 @@ async def test_downloaded_ticket_reveals_in_a_closed_project_with_a_blocked_queu
         await user.tab.evaluate("localStorage.clear()")  # as in another browser
         await user.press("Reveal")
         await user.choose("Ticket file", user.saved[0].read_bytes())
-        await user.choose("Model file", MODEL)
-        await user.finish("Reveal the model", result="Submission 2 is revealed")
+        await user.choose("Entry file", MODEL)
+        await user.finish("Reveal the entry", result="Submission 2 is revealed")
         assert (await scene.fetch_outcome(2))[0] is SubmissionStatus.EVALUATING
 
 
@@ -182,7 +182,7 @@ async def test_token_project_charges_and_pays_only_in_its_token(
         await user.submit(MODEL)
         await user.confirm("Reset the approval", "Approve")
         await user.inspect("You lose the whole bond if")
-        await user.finish("Pay the bond", "Reveal the model", result="Submission 1 is revealed")
+        await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
         assert await held.fetch_balance(scene.client.address) == 0
 
         await market.certify(IMPROVED)
@@ -212,7 +212,7 @@ async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: 
 async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene: Scene) -> None:
     user, market = scene.user, scene.market
     await user.submit(MODEL)
-    await user.finish("Pay the bond", "Reveal the model", result="Submission 1 is revealed")
+    await user.finish("Pay the bond", "Reveal the entry", result="Submission 1 is revealed")
     await market.open_task()
     await mine(market.rpc, 2 * TERMS.max_attempts * TERMS.attempt_blocks)
     await user.open_todo("The evaluation of submission 1 timed out")
@@ -222,8 +222,8 @@ async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene
     await user.finish("Prepay an evaluation", result="keeps its place")
     assert int(user.wallet.sent[-1]["value"], 16) == TERMS.fee
     await user.press("Upload again")
-    await user.choose("Model file", MODEL)
-    await user.finish(result="The model is uploaded")
+    await user.choose("Entry file", MODEL)
+    await user.finish(result="The entry is uploaded")
 
 
 @pytest.mark.slow

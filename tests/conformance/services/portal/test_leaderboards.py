@@ -15,7 +15,7 @@ from safetensors.numpy import save
 from tests.kit.chain.deployment import build_record
 from tests.kit.portal.browser import list_errors, list_violations, open_tab
 from tests.kit.portal.competition import PLAIN_EVALUATOR
-from tests.kit.portal.market import Facts, MarketChain, open_task, publish, settle
+from tests.kit.portal.market import OWNER, Facts, MarketChain, open_task, publish, settle
 from tests.kit.portal.relayer import (
     FakeRelayer,
     build_board_row,
@@ -29,6 +29,7 @@ from tests.kit.portal.relayer import (
 from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.open_models import open_architecture
 from tests.kit.waiting import within
+from tests.kit.wording import find_model_words
 from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
@@ -66,7 +67,7 @@ class Scene:
 
     def finish(self) -> None:
         """Let Ada win with 0.7 and Bo claim 0.6, against a baseline of 0.5."""
-        check = [events.CheckStarted(1, 1, ZERO32), events.SubmissionCommitted(1, 1, IDLE, ZERO32), open_task(1, 1)]
+        check = [events.SubmissionCommitted(1, 1, IDLE, ZERO32), events.CheckStarted(1, 1, ZERO32), open_task(1, 1)]
         released = [*settle(1, 1, Outcome.NOT_IMPROVED, 500_000), events.HoldoutReleased(1, ZERO32, DEADLINE, DAY)]
         claimed = [events.ClaimMade(1, 1, BO, ZERO32, 100_000), events.ClaimMade(1, 2, ADA, ZERO32, 199_900)]
         entered = [events.SubmissionCommitted(1, 2, ADA, ZERO32), events.ClaimEntered(1, 2, 2), open_task(1, 2)]
@@ -241,6 +242,22 @@ async def test_data_tab_shows_the_owners_files_and_never_the_dummy_rows(scene: S
     assert "sample_submission.csv The first rows id y 7 0 9 0" in page
     assert f"https://data.example/big.zip {'ab' * 32}" in page
     assert "data.safetensors" not in page
+
+
+@pytest.mark.parametrize("is_over", [False, True])
+async def test_no_page_calls_predictions_a_model(scene: Scene, is_over: bool) -> None:
+    tabs = ["data", "leaderboard", "leaderboard/public", "rules", "updates", "enter", "manage", "brief", "claims"]
+    tabs += ["submissions", "submissions/0"]
+    if is_over:
+        scene.finish()
+        tabs += ["submissions/1", "submissions/2"]
+    accounts = [f"/accounts/0x{one.hex()}" for one in (ADA, BO, OWNER)]
+    async with scene.open() as site:
+        await read(site, PAGE, "RMSE", CODE if is_over else "files</small>")
+        await read(site, "/projects/1/data", "audio/1.wav")
+        for path in ("/projects/1", ENTRIES, *accounts, *(f"/projects/1/{tab}" for tab in tabs)):
+            page = await read(site, path, "Churn")
+            assert find_model_words(strip(page.partition("<main")[2])) == [], path
 
 
 @pytest.mark.slow

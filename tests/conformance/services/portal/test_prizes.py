@@ -83,10 +83,10 @@ async def test_pages_lead_with_the_prize_rule_and_list_every_step_to_a_win(site:
     assert "Claims are open for 3 d, once the test set is released and checked" in pages[""]
     assert "Registration closes 15 Jan 2027, 08:00 UTC" in pages[""]
     assert "baseline RMSE 24,000 by the owner's estimate" in pages["/brief"]
-    assert "licence of a winning model MIT<i>" in pages["/brief"]
+    assert "licence of the winning model MIT<i>" in pages["/brief"]
     assert WHEEL_PATH in pages["/brief"]
     assert json.loads((await site.ask(f"/v1{GUARANTEED}"))[2])["competition"]["prize"]["rule"].startswith(rule)
-    assert "Registered models 4" in await read(site, f"{GUARANTEED}/leaderboard")
+    assert "Registered entries 4" in await read(site, f"{GUARANTEED}/leaderboard")
     assert "Models entered 4" in await read(site, "/")
     assert json.loads((await site.ask("/network.json"))[2])["tokens"] == {"USDC": USDC}
 

@@ -99,7 +99,7 @@ async def test_settlement_is_sent_as_readable_text_with_a_link(desk: Desk) -> No
         hear(dispatcher, SETTLED)
         await courier.send_due("team")
     [text] = desk.told
-    assert text.startswith("Submission 2 of project 1 is settled: IMPROVED. The model is the new champion.")
+    assert text.startswith("Submission 2 of project 1 is settled: IMPROVED. The entry is the new champion.")
     assert text.endswith("\nhttp://portal/projects/1/submissions/2")
 
 

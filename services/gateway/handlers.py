@@ -159,7 +159,7 @@ class UploadHandlers:
         is_competition = competitions is not None and await competitions.fetch_is_competition(caller.project_id)
         is_secret = is_competition and self._store is not None  # an operator may be a rival
         if is_secret and claimed is None:
-            raise Invalid(Reason.WRONG_PHASE, "a competition's model is accepted only in its turn, with cid and salt")
+            raise Invalid(Reason.WRONG_PHASE, "a competition's entry is accepted only in its turn, with cid and salt")
         cid = await self._store_model(request, caller, is_secret=is_secret)
         if cid == claimed and competitions is not None and is_competition:
             with suppress(Retry):  # the file is stored, and `pinning` tries again after the reveal
@@ -236,7 +236,7 @@ class UploadHandlers:
         def admit(cid: Cid, charge: Callable[[str, int], None]) -> None:
             if cid != caller.model_in_turn:
                 if is_secret:
-                    raise Invalid(Reason.CID_MISMATCH, "the file is not the model whose turn it is")
+                    raise Invalid(Reason.CID_MISMATCH, "the file is not the entry whose turn it is")
                 charge(str(caller.project_id), file.size)
 
         quota, is_due = self._quotas.project_bytes, caller.model_in_turn is not None

@@ -78,6 +78,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "`project watch`.",
     "wrong_verdict": "This machine's result differs from the one that the operators certified. Anyone can dispute a "
     "verdict that promoted an entry until its reward is released.",
+    "not_disputable": "Only a winning verdict can be disputed, once, and only while its reward is withheld.",
     "rpc_unreachable": "No configured RPC endpoint responds.",
     "rpc_error": "The RPC endpoint rejected the request.",
     "rpc_timeout": "The RPC endpoint did not respond before the request timed out.",

@@ -19,6 +19,7 @@ class EntryTraits:
     extra: str  # of the package that an entrant installs
     licensed: str  # the part of the winner's work that the project's licence covers
     is_runnable: bool  # on other rows, so it has a training score, a size and a cost, and can be exported
+    is_validated_on_test_set: bool  # by `project init`, whose published estimates must then not reveal labels
     owes_code: bool  # whether the winner is asked to deliver its code
 
 
@@ -30,6 +31,7 @@ MODEL: Final = EntryTraits(  # with a fixed or an open architecture
     extra="train",
     licensed="model",
     is_runnable=True,
+    is_validated_on_test_set=False,
     owes_code=False,
 )
 PREDICTIONS: Final = EntryTraits(
@@ -40,5 +42,6 @@ PREDICTIONS: Final = EntryTraits(
     extra="",
     licensed="code",
     is_runnable=False,
+    is_validated_on_test_set=True,
     owes_code=True,
 )

@@ -57,20 +57,20 @@ class ProjectUploads:
                 raise Retry(Reason.DROP_BOX_FAILED, why)
             return replicas
 
-        await self._deliver("a model of this size", ask, lambda one: one.probe(length, is_metered=is_metered))
+        await self._deliver("an entry of this size", ask, lambda one: one.probe(length, is_metered=is_metered))
 
     async def put_model(self, content: bytes, *, salt: bytes = b"") -> None:
         """Upload a model in its turn. The `salt` proves that it is the next one, which a competition requires."""
         upload = await self._build_model_upload(content, salt)
         await self._deliver(
-            "the model", lambda gateways: gateways.put(upload), lambda one: one.put(content, upload.cid, salt=salt)
+            "the entry", lambda gateways: gateways.put(upload), lambda one: one.put(content, upload.cid, salt=salt)
         )
 
     async def restore_model(self, content: bytes, *, salt: bytes = b"") -> None:
         """Check that a fresh sample of gateways serves a revealed model, and upload it to those that lack it."""
         if self._pool is not None and (await self._pool.fetch_directory()).peers:
             upload = await self._build_model_upload(content, salt)
-            (await GatewayUploader(self._pool).restore([upload])).require_enough("the model")
+            (await GatewayUploader(self._pool).restore([upload])).require_enough("the entry")
 
     async def put_test_set(self, content: bytes) -> None:
         """Upload a competition's test set, once it may be released."""

@@ -337,7 +337,7 @@ def _init_competition(
         rules = {"deadline": options.deadline, "invited_entries": options.invited_entries}
         echo_json({**_describe_draft(draft, folder), **rules, "warnings": warnings})
     else:
-        setup = {} if draft.measure.is_predictions else {"models": _describe_models(draft, network)}
+        setup = {"models": _describe_models(draft, network)} if draft.measure.entry.is_runnable else {}
         setup["metric"] = draft.measure.name
         _echo_notes({**draft.notes, **setup, "deadline": format_date(options.deadline)})
         _echo_estimates(draft)
@@ -383,7 +383,7 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
 
 def _echo_estimates(draft: Draft) -> None:
     measure, validation = draft.measure, draft.validation
-    title, kind = ("Scores", "hidden") if measure.is_predictions else ("Validation", "public")
+    title, kind = ("Scores", "hidden") if measure.entry.is_validated_on_test_set else ("Validation", "public")
     rows = [
         (
             one.model,

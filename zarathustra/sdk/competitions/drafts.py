@@ -160,8 +160,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     files = parts.architecture, parts.baseline, evaluator, set_leaderboard(metadata, split), training.content
     rules = describe_entry_rules(measure, margin=prize.min_gain, invited_entries=options.invited_entries)
     if prize != NOTHING:
-        licensed = "code" if measure.is_predictions else "model"
-        rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {licensed}"
+        rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {measure.entry.licensed}"
     if options.gas:
         rules["fee"] = f"{options.token.format(fee)}: {describe_coverage(fee, options.gas)}"
     return Draft(
@@ -187,7 +186,7 @@ def _estimate_baseline(validation: Validation, measure: Measure) -> Micro:
     labels. It is therefore rounded as on the leaderboard.
     """
     run = validation.runs[validation.baseline]
-    step = choose_step(int(stdev(run) / sqrt(len(run)))) if measure.is_predictions else 1
+    step = choose_step(int(stdev(run) / sqrt(len(run)))) if measure.entry.is_validated_on_test_set else 1
     return round_score(mean_score(run), step)
 
 
@@ -195,7 +194,7 @@ def _estimate_provable_gain(validation: Validation, margins: Mapping[str, Micro]
     """Return the margin of the baseline's best rival. If it comes from hidden rows, only its first digit is kept."""
     rivals = [name for name in validation.runs if name != validation.baseline] or [validation.baseline]
     margin = margins[max(rivals, key=lambda name: mean_score(validation.runs[name]))]
-    return Micro(int(Context(prec=1).create_decimal(margin))) if measure.is_predictions else margin
+    return Micro(int(Context(prec=1).create_decimal(margin))) if measure.entry.is_validated_on_test_set else margin
 
 
 def _estimate_rewards(

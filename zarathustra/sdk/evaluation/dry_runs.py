@@ -101,7 +101,7 @@ class Trial:
             return format_rows({"outcome": self.outcome.name, "reason": self.reason.long if self.reason else "-"})
         is_early, measure = self.outcome is Outcome.NONE, self.measure or UNKNOWN_MEASURE
         rows = {"outcome": "valid; the verdict needs the hidden test set" if is_early else self.outcome.name}
-        if not (is_early and measure.is_predictions):  # those training rows have dummy targets
+        if measure.entry.is_runnable or not is_early:  # predictions have no score on training rows
             rows["scored on"] = self.scored_on.value
             rows["your entry"] = measure.format_score(self.challenger_score)
             rows["baseline" if measure.test_rows else "champion"] = measure.format_score(self.champion_score)

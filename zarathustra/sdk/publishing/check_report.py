@@ -125,7 +125,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
 def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[str, str]:
     """Describe what a competition offers and what its owner commits to, by topic. `baseline` is the score to beat."""
     terms, licence = project.terms, project.spec.metadata.licence
-    licensed = "code" if project.measure.is_predictions else "model"
+    licensed = project.measure.entry.licensed
     rules = {
         "rewards": describe_rewards(terms, project.measure, baseline),
         **describe_entry_rules(project.measure, margin=terms.min_gain, invited_entries=terms.invited_entries),
@@ -177,7 +177,7 @@ def _describe_artefacts(project: LocalProject) -> dict[str, str]:
         return {
             "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
         }
-    if project.measure.is_predictions:
+    if project.spec.prediction_files:
         return {"artefacts": "accepted", "entries": f"files of predictions. {PROMISE}"}
     work = architecture.compute_sample_work(read_graph(architecture, model))
     return {
@@ -208,7 +208,7 @@ def _describe_scoring(
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
         test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
-        also = "" if project.measure.is_predictions else f", and {training} on training rows"
+        also = f", and {training} on training rows" if project.measure.entry.is_runnable else ""
         rows = {"baseline": f"{test} on the hidden test set{also}"}
     else:
         rows = _describe_preflight(tried)

@@ -16,6 +16,7 @@ from zarathustra.core.competition import (
     Phase,
 )
 from zarathustra.core.competition.duties import CompetitionState
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.types import Wei
 
 F = TypeVar("F")
@@ -92,7 +93,7 @@ def _build_details(history: History) -> Details:
 def _find_phase_before_claims(history: History, competition: Competition) -> Phase:
     if len(filter_events(history, events.CheckStarted)) > len(filter_events(history, events.CheckEnded)):
         return Phase.CHECKING
-    is_empty = competition.has_check and not filter_events(history, events.ModelRegistered)
+    is_empty = get_ruleset(competition).ends_if_empty and not filter_events(history, events.ModelRegistered)
     return Phase.NO_WINNER if is_empty else Phase.AWAITING_TEST_SET
 
 

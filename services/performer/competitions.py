@@ -19,6 +19,7 @@ from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.competition.duties import CompetitionState, Role, Step, list_duties
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.project import ProjectStatus, market_of
 from zarathustra.core.types import BlockNumber, ProjectId
 
@@ -84,14 +85,14 @@ class CompetitionWatcher:
         competitions = await asyncio.gather(*map(self._holdout.fetch_competition, batch))
         active = {}
         for project_id, competition in zip(batch, competitions, strict=True):
-            if competition.has_check and competition.phase is Phase.REGISTRATION:
+            if not (competition.claims or get_ruleset(competition).has_owner_deadlines):
+                del self._watched[project_id]
+            elif competition.phase is Phase.REGISTRATION:
                 self._registering[project_id] = competition.deadline
                 del self._watched[project_id]
-            elif competition.has_check or competition.claims:
+            else:
                 self._update_watched(project_id, _ObservedPhase(competition.phase, competition.best, head))
                 active[project_id] = competition
-            else:
-                del self._watched[project_id]
         return active
 
     async def find_due(self, competitions: Mapping[ProjectId, Competition]) -> list[HoldoutCall]:

@@ -24,7 +24,8 @@ from services.portal.settings import Settings
 from services.portal.write_ups import parse_write_up
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
-from zarathustra.core.competition import CHECKED_VERSION, Phase
+from zarathustra.core.competition import Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
@@ -250,7 +251,7 @@ class Relayers:
 
 def choose_due(competitions: Sequence[Project], known: frozenset[int], polled: Mapping[int, int]) -> list[Project]:
     """Return the competitions of the next round: those polled longest ago, with most slots for running ones."""
-    served = [one for one in competitions if one.competition and one.competition.version >= CHECKED_VERSION]
+    served = [one for one in competitions if one.competition and get_ruleset(one.competition).allows_relayers]
     waiting = sorted(served, key=lambda one: polled.get(one.project_id, 0))
     finished = [one for one in waiting if not _is_running(one) and one.project_id in known]
     return [*[one for one in waiting if _is_running(one)][:RUNNING_PER_ROUND], *finished[:FINISHED_PER_ROUND]]

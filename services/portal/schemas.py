@@ -10,6 +10,7 @@ from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta
 
+from zarathustra.core.competition import CHECKED_VERSION
 from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata_changes import Edit
@@ -356,6 +357,16 @@ class Competition:
     ending: Annotated[Ending | None, Meta(description="Set in phase NO_WINNER.")] = None
     forfeited: Annotated[Amount, Meta(description="The part of the prize that the owner lost to the treasury.")] = "0"
     slots: Annotated[int, Meta(description="The entries that count for each invited account; 0 if open to all.")] = 0
+
+    @property
+    def has_check(self) -> bool:
+        """Whether operators check the test set before claims open."""
+        return self.version >= CHECKED_VERSION
+
+    @property
+    def has_weaker_rules(self) -> bool:
+        """Whether the competition was opened as in release 0.3.0."""
+        return 0 < self.version < CHECKED_VERSION
 
 
 class DataSource(StrEnum):

@@ -15,6 +15,7 @@ from services.relayer.context import Reserve
 from services.relayer.intake import QUOTA_BYTES
 from services.relayer.relayer import Relayer
 from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
@@ -139,7 +140,7 @@ class Api:
 
     async def on_status(self, request: web.Request) -> web.Response:
         account, snapshot = _parse_account(request), await self._fetch(request)
-        if not snapshot.competition.has_check:
+        if not get_ruleset(snapshot.competition).allows_relayers:
             self._context.require_served(snapshot)
         entries = await self._relayer.list_entries(snapshot, account)
         nonce = await self._context.chain.fetch_withdrawal_nonce(snapshot, account)

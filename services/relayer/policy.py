@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.project import Project
@@ -49,7 +50,7 @@ class Terms:
 
     def find_objection(self, project: Project, competition: Competition) -> str:
         """Return why the relayer does not serve a competition, or an empty string if it does."""
-        if not competition.has_check:
+        if not get_ruleset(competition).allows_relayers:
             return "the relayer serves only competitions whose test set is checked by the operators"
         return self.find_prize_objection(project.owner, project.params.token, project.params.max_reward)
 

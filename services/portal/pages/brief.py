@@ -19,7 +19,7 @@ from services.portal.projection.reads import queries
 from services.portal.schemas import Competition, DataSource, Project
 from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
-from zarathustra.core.competition import CHECKED_VERSION, Periods
+from zarathustra.core.competition import Periods
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.kinds.predictions import description as predictions
@@ -74,7 +74,7 @@ class Briefs:
             periods=self.periods if competition.deadline else None,
             prize=build_prize(project, competition),
             promise=describe_promise(project, self.deployment.get_release(brief.project_id)),
-            has_check=competition.version >= CHECKED_VERSION,
+            has_check=competition.has_check,
             has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
             has_release_key=bool(project.about and project.about.release_key),
             slots=competition.slots,

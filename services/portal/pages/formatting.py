@@ -16,7 +16,7 @@ from services.portal.schemas import (
 )
 from services.portal.tokens import format_token_amount
 from zarathustra.chain.contract_releases import Release
-from zarathustra.core.competition import CHECKED_VERSION, ClaimStatus, Phase
+from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.entry_traits import PREDICTIONS
@@ -99,7 +99,7 @@ def describe_promise(project: Project, release: Release) -> str:
     competition = project.competition
     if competition is None or competition.deadline is None or Phase[competition.phase].is_over:
         return ""
-    if competition.version < CHECKED_VERSION or competition.cancel_until is None:
+    if not competition.has_check or competition.cancel_until is None:
         return describe_weaker_rules(can_always_cancel=not release.has_guarantees)
     if competition.claims_until:
         return "This competition cannot be called off any more."

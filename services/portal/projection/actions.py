@@ -24,7 +24,7 @@ from services.portal.schemas import (
 )
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import parse_address
-from zarathustra.core.competition import CHECKED_VERSION, Phase, is_claim_running_out
+from zarathustra.core.competition import Phase, is_claim_running_out
 from zarathustra.core.competition.duties import Duty, Role, Step, list_duties
 from zarathustra.core.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
@@ -105,7 +105,7 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
     """Return the to-do items for a contributor's submission that has no final result yet."""
     if submission.status == SubmissionStatus.COMMITTED.name:
         found = list(_list_reveal_actions(project, submission, queue, release))
-    elif project.competition and project.competition.version >= CHECKED_VERSION:
+    elif project.competition and project.competition.has_check:
         text = (
             "Operators have given no verdict for days. Prepay another evaluation: a claim that runs out of them loses "
             "its bond and the prize."

@@ -14,6 +14,7 @@ from services.portal.schemas import Claim, Competition, Ending
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core import events
 from zarathustra.core.competition import CHECKED_VERSION, ClaimStatus, Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.dates import LAST_SECOND
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.types import ZERO32
@@ -152,7 +153,7 @@ def _find_phase(stored: Competition, now: datetime, *, is_open: bool) -> Phase:
     if now < stored.deadline and stored.test_set_digest is None:
         return Phase.REGISTRATION
     if stored.claims_until is None:
-        is_empty = stored.version >= CHECKED_VERSION and not stored.registered_models
+        is_empty = get_ruleset(stored).ends_if_empty and not stored.registered_models
         return Phase.NO_WINNER if is_empty else Phase.AWAITING_TEST_SET
     if phase is Phase.CLAIMS and now < stored.claims_until:
         return Phase.CLAIMS

@@ -6,6 +6,7 @@ from typing import Final
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.competition import Claim, Competition, Ending, Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.competitions import OWNER_CAVEAT
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED
@@ -33,6 +34,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
     caveat = GUARANTEE_CAVEAT if details.guaranteed else OWNER_CAVEAT
     prize = build_prize(project.params, details.guaranteed, found.token, measure)
     prize = add_baseline(prize, found.metadata, found.baseline_test_score)
+    has_cancel_period = is_early and get_ruleset(competition).has_owner_deadlines
     described = {
         "competition": describe_progress(project, competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
@@ -44,7 +46,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         **describe_entry_rules(measure, margin=project.params.min_gain, invited_entries=competition.slots),
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",
         "licence": found.metadata.licence if found.metadata and prize.total else "",
-        "can be cancelled": describe_cancel_period(competition) if is_early and competition.has_check else "",
+        "can be cancelled": describe_cancel_period(competition) if has_cancel_period else "",
         "note": "" if competition.phase.is_over or not prize.total else caveat,
     }
     return {label: text for label, text in described.items() if text}

@@ -13,6 +13,7 @@ from zarathustra.cli.owner.relayers import INDENT, payment_options, print_warnin
 from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.competition import Competition
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
@@ -134,7 +135,7 @@ def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId,
     if project.test_set:
         steps.add("test set", project.test_set_path, test_set=str(project.test_set_path))
         steps.add("keep it safe", wrap(KEEP_IT, indent=INDENT))
-    if competition.has_check:
+    if get_ruleset(competition).has_owner_deadlines:
         details = competition.details
         steps.add("you can cancel", describe_cancel_period(competition), cancel_until=details.cancel_until)
         steps.add("release by", format_date(details.release_until), release_until=details.release_until)

@@ -2,6 +2,7 @@
 
 phases    a competition's phases, and an entrant's stages
 state     what the `Holdout` contract stores, and the payout
+rulesets  how competitions of version 1 differ from today's
 duties    the steps that are due, for each role
 entrant   an entrant's stage, and whether a claim is worth its bond
 """

@@ -10,6 +10,7 @@ from enum import Enum, auto
 from typing import Final
 
 from zarathustra.core.competition.phases import Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.competition.state import Claim, ClaimStatus, Competition
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
@@ -102,15 +103,15 @@ def _list_release(state: CompetitionState) -> Iterator[Duty]:
 
 def _list_maintenance(state: CompetitionState) -> Iterator[Duty]:
     """Yield the calls that can end or lengthen the current phase, in order of preference."""
-    competition, phase = state.competition, state.competition.phase
+    competition, phase, ruleset = state.competition, state.competition.phase, get_ruleset(state.competition)
     if phase in (Phase.CHECKING, Phase.VERIFICATION):
         yield Duty(Step.SETTLE, competition.best, is_due=state.has_verdict)
-    elif phase is Phase.TURN or (competition.has_check and phase in (Phase.AWAITING_TEST_SET, Phase.CLAIMS)):
+    if phase in ruleset.skippable:
         ends = {Phase.AWAITING_TEST_SET: competition.details.release_until, Phase.TURN: competition.turn_until}
         start = ends.get(phase, 0)  # the claim period ends without a call
         yield Duty(Step.SKIP, competition.best, is_due=0 < start <= state.now, start=start)
-        if competition.has_check:
-            yield Duty(Step.PROLONG, is_due=False)
+    if phase in ruleset.prolongable:
+        yield Duty(Step.PROLONG, is_due=False)
 
 
 def _find_new_claim(state: CompetitionState, *, is_sponsored: bool) -> Duty | None:

@@ -8,6 +8,7 @@ from types import MappingProxyType
 from typing import Final
 
 from zarathustra.core.competition import Competition, Ending, Phase, Stage
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId, SubmissionIndex
 
@@ -20,7 +21,9 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
     {
         Phase.NONE: "not open yet",
         Phase.REGISTRATION: "open for registration until {deadline}",
-        Phase.AWAITING_TEST_SET: "registration is closed; the owner can release the test set from {release_from}",
+        Phase.AWAITING_TEST_SET: (
+            "registration is closed; the owner can release the test set from {release_from} until {release_until}"
+        ),
         Phase.CHECKING: "operators are checking the released test set; claims open once it passes",
         Phase.CLAIMS: "the test set is released; entrants can claim until {claims_until}",
         Phase.TURN: "the best claimant must reveal its entry by {turn_until}",
@@ -44,9 +47,9 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
         Stage.UNREGISTERED: "Your entry is not registered in project {project} yet. The deadline is {deadline}.",
         Stage.REGISTERED: (
-            "Your entry is registered in project {project} and stays on this machine. The owner can release the test "
-            "set from {release_from}. Run `zarathustra submission resume --wait` by then: claims are only open for "
-            "a limited time."
+            "Your entry is registered in project {project} and stays on this machine. The owner must release the test "
+            "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` by the first "
+            "of these dates: claims are only open for a limited time."
         ),
         Stage.CLAIMABLE: "The test set of project {project} is released. Claims are open until {claims_until}.",
         Stage.STANDING_BY: (
@@ -64,16 +67,16 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "miss your turn, you lose the bond."
         ),
         Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must enter it by "
-            "{turn_until}, or you lose the bond."
+            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must reveal the "
+            "entry by {turn_until}, or you lose the bond."
         ),
         Stage.REVEALING: (
             "Your claim is submission {index} of project {project}. `zarathustra submission resume --wait` must reveal "
             "the entry now, or you lose the bond."
         ),
         Stage.VERIFYING: (
-            "Operators are verifying submission {index} of project {project}. If they do not finish, you get another "
-            "turn, and lose the bond if you miss it. Keep `zarathustra submission resume --wait` running."
+            "Operators are verifying submission {index} of project {project}. Keep `zarathustra submission resume "
+            "--wait` running: it uploads the entry again if need be, and buys more time if there is no verdict."
         ),
         Stage.REFUNDABLE: "Your bond in project {project} can be refunded.",
         Stage.WON: (
@@ -95,30 +98,10 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     }
 )
 
-# These replace the texts above in a competition whose test set is checked.
-_CHECKED_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
-    {
-        **_STAGES,
-        Stage.REGISTERED: (
-            "Your entry is registered in project {project} and stays on this machine. The owner must release the test "
-            "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` by the first "
-            "of these dates: claims are only open for a limited time."
-        ),
-        Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must reveal the "
-            "entry by {turn_until}, or you lose the bond."
-        ),
-        Stage.VERIFYING: (
-            "Operators are verifying submission {index} of project {project}. Keep `zarathustra submission resume "
-            "--wait` running: it uploads the entry again if need be, and buys more time if there is no verdict."
-        ),
-    }
-)
-
 # These replace the texts above if a relayer pays the gas and the bond.
 _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
-        **_CHECKED_STAGES,
+        **_STAGES,
         Stage.CLAIMED: (
             "A relayer has claimed the prize of project {project} for you. Claims are verified best first, from "
             "{claims_until}. `zarathustra submission resume --wait` checks the claim, and steps in if need be."
@@ -190,8 +173,7 @@ _CHECKING: Final = (
 
 def describe_phase(competition: Competition) -> str:
     """Return a one-line description of a competition's current phase, including the relevant date."""
-    is_release_due = competition.has_check and competition.phase is Phase.AWAITING_TEST_SET
-    text = _PHASES[competition.phase] + (" until {release_until}" if is_release_due else "")
+    text = {**_PHASES, **get_ruleset(competition).phase_texts}[competition.phase]
     return text.format_map(_build_template_fields(competition))
 
 
@@ -211,7 +193,7 @@ def explain_stage(
     `token` names the prize's ERC-20 token. With `is_free` a relayer pays, and with `is_held` it also has the entry.
     `payee` is the wallet that the prize was credited to.
     """
-    paying = _CHECKED_STAGES if competition.has_check else _STAGES
+    paying = {**_STAGES, **get_ruleset(competition).stage_texts}
     text = (_HELD_STAGES if is_held else _FREE_STAGES if is_free else paying)[stage]
     if stage is Stage.REGISTERED and competition.phase is Phase.CHECKING and not is_held:
         text = _CHECKING

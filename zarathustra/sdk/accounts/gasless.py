@@ -12,6 +12,7 @@ from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import Withdrawn
 from zarathustra.core.formatting.amounts import ETH
@@ -180,7 +181,7 @@ async def _iter_won_competitions(reader: Reader, account: Address, token: Addres
     """Yield the competitions in a token that an account has won, the latest first."""
     for project_id in reversed(await reader.market.fetch_project_ids()):
         competition = await reader.holdout.fetch_competition(project_id)
-        if competition.phase is Phase.WON and competition.has_check:
+        if competition.phase is Phase.WON and get_ruleset(competition).allows_relayers:
             winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author
             if winner == account and (await reader.market.fetch_stored_project(project_id)).token == token:
                 yield project_id

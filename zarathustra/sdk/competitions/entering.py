@@ -20,6 +20,7 @@ from typing import Final
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.core.competition import ClaimStatus, Phase, Stage
 from zarathustra.core.competition.entrant import count_better_claims, is_worth_claiming
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
@@ -379,7 +380,12 @@ class Entrant:
             if position.is_free or position.is_held
             else await fetch_balance_warning(reader, account, entries.project, position.stage)
         )
-        if funds and reader.network.relayers and entries.competition.has_check and not entries.claimed:
+        if (
+            funds
+            and reader.network.relayers
+            and get_ruleset(entries.competition).allows_relayers
+            and not entries.claimed
+        ):
             funds += " `submission resume --free` asks a relayer to lend you the bond."
         warnings = [funds, await fetch_registration_warning(reader, self._folder, account, entries)]
         if entries.competition.phase in BEFORE_CLAIMS_CLOSE - {Phase.CLAIMS}:  # later, it is an error

@@ -9,6 +9,7 @@ from typing import Final
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Competition, Payee, Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
@@ -108,7 +109,9 @@ class Registered:
 
 async def offers_free_entry(reader: Reader, project_id: ProjectId) -> bool:
     """Return whether a project is a competition of the kind that relayers serve, on a network that has one."""
-    return bool(reader.network.relayers) and (await reader.holdout.fetch_competition(project_id)).has_check
+    if not reader.network.relayers:
+        return False
+    return get_ruleset(await reader.holdout.fetch_competition(project_id)).allows_relayers
 
 
 async def describe_entry_cost(reader: Reader, project_id: ProjectId) -> str:
@@ -199,7 +202,7 @@ async def _validate_options(
         validate_recipient(client.reader, options.pay_to)
     if (options.is_free or options.pay_to) and not client.reader.network.relayers:
         raise Invalid(Reason.BAD_SETTING, "the network file lists no relayer, so you must pay for your entry")
-    if (options.is_free or options.pay_to) and not competition.has_check:
+    if (options.is_free or options.pay_to) and not get_ruleset(competition).allows_relayers:
         raise Invalid(Reason.EARLIER_CONTRACTS, "this competition has the rules of 0.3.0, which relayers do not serve")
     if competition.slots:
         await fetch_admission(client, project_id, options.join_code or known.join_code)
@@ -214,7 +217,7 @@ async def _save_options(
     reader, known, is_free = client.reader, file.load(), options.is_free
     if not (reader.network.relayers or competition.slots or file.exists()):
         return
-    is_served = competition.has_check and bool(reader.network.relayers) and client.sign is not None
+    is_served = get_ruleset(competition).allows_relayers and bool(reader.network.relayers) and client.sign is not None
     if is_free is None:  # an account whose relayer has refused it, and that has got ETH since, pays its own way
         was_free = known.is_free and bool(known.url)
         is_free = options.pay_to is not None or (is_served and (was_free or await needs_relayer(client)))

@@ -15,6 +15,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition, Phase, Stage
 from zarathustra.core.competition.entrant import is_relayer_late
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.promotion import Scores
@@ -65,7 +66,7 @@ class Relay:
 
     async def choose_by_balance(self, competition: Competition) -> None:
         """Use a relayer if the account has no ETH and has made no choice, as with a ticket from a browser wallet."""
-        if competition.has_check and not self._file.exists() and await needs_relayer(self._client):
+        if get_ruleset(competition).allows_relayers and not self._file.exists() and await needs_relayer(self._client):
             self._file.update(is_free=True, is_ranked=True)
 
     async def subscribe(self, target: str, *, holder: str = "") -> Subscribed:

@@ -5,6 +5,7 @@ from contextlib import suppress
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Competition, Ending, Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.formatting.dates import format_date
@@ -151,6 +152,6 @@ def _explain_end(competition: Competition) -> str:
     details = competition.details
     if details.ending is not Ending.NONE:
         return f"the competition has {describe_phase(competition)}"
-    if competition.has_check and not details.has_entries:
+    if get_ruleset(competition).ends_if_empty and not details.has_entries:
         return "the competition is over, and nobody registered an entry: keep the test set, and close the project"
     return "the project was closed before the release, so the competition is over"

@@ -31,6 +31,7 @@ from zarathustra.core.events import ClaimEntered, ClaimMade
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.legacy.competitions.views import emulate_view, lacks_view
 
 CLAIMS_PER_CALL: Final = 500  # stays far below the gas that nodes allow a view
 PAYERS_PER_BATCH: Final = 50  # nodes limit the size of a batch
@@ -59,12 +60,12 @@ class HoldoutReader:
         if self._deployment.find_holdout(project_id) is None:
             return NO_COMPETITION
         view = self._build_view(project_id, "competitionOf", project_id)
-        if not self._has_guarantees(project_id):
+        if self._lacks_view(project_id, "detailsOf"):
             competition = view.parse_struct(await fetch_view(self._rpc, view), Competition)
             return competition if competition.phase is Phase.NONE else replace(competition, details=Details(version=1))
         details, head = self._build_view(project_id, "detailsOf", project_id), await fetch_head(self._rpc)
         slots = self._build_view(project_id, "slotsOf", project_id)
-        views = [view, details, slots] if self._has_invitations(project_id) else [view, details]
+        views = [view, details] if self._lacks_view(project_id, "slotsOf") else [view, details, slots]
         state, more, *rest = await fetch_views(self._rpc, head.block_hash, views)
         return replace(
             view.parse_struct(state, Competition),
@@ -88,7 +89,7 @@ class HoldoutReader:
     async def fetch_claim_page(self, project_id: ProjectId, first: int, count: int) -> tuple[Claim, ...]:
         """Return up to `count` of the entrants' claims to have won a competition, starting with number `first`."""
         view = self._build_view(project_id, "claimsOf", project_id, first, count)
-        if not self._has_guarantees(project_id):
+        if self._lacks_view(project_id, "payerOf"):
             return view.parse_structs(await fetch_view(self._rpc, view), Claim)
         block = (await fetch_head(self._rpc)).block_hash  # a reorg must not pair a claim with another claim's payer
         claims = view.parse_structs((await fetch_views(self._rpc, block, [view]))[0], Claim)
@@ -107,33 +108,24 @@ class HoldoutReader:
         self, project_id: ProjectId, author: Address, commitment: bytes, payer: Address
     ) -> int:
         """Return the number of the claim that `payer` holds on an entry, or 0 if it holds none."""
-        if self._has_payer_claims(project_id):
-            return int((await self._fetch(project_id, "claimOf", author, commitment, payer))[0])
-        number = (await self.fetch_entry(project_id, author, commitment)).number
-        return number if number and (await self.fetch_claim(project_id, number)).payer == payer else 0
+        return int((await self._fetch(project_id, "claimOf", author, commitment, payer))[0])
 
     async def fetch_payee(self, project_id: ProjectId, author: Address) -> Payee:
         """Return the account that gets an author's prize. By default it is the author, with sequence number 0."""
-        if not self._has_payer_claims(project_id):
-            return Payee(author, 0)
         return Payee(*await self._fetch(project_id, "payeeOf", author))
 
     async def fetch_choice(self, project_id: ProjectId, author: Address) -> Choice:
         """Return the entries that count for an invited author. The sequence number is 0 until it has joined."""
-        if not self._has_invitations(project_id):
-            return Choice((), 0)
         return Choice(*await self._fetch(project_id, "choiceOf", author))
 
     async def fetch_code_account(self, project_id: ProjectId, code: Address) -> Address | None:
         """Return the account that used the join code with this address, or None if the code is unused."""
-        if not self._has_invitations(project_id):
-            return None
         (account,) = await self._fetch(project_id, "accountOf", code)
         return None if account == ZERO_ADDRESS else Address(account)
 
     async def fetch_needs_bond(self, project_id: ProjectId) -> bool:
         """Return whether the claim that is being verified needs `add_bond` before another task can be bought for it."""
-        return self._has_payer_claims(project_id) and bool((await self._fetch(project_id, "needsBond"))[0])
+        return bool((await self._fetch(project_id, "needsBond"))[0])
 
     async def fetch_periods(self, project_id: ProjectId) -> Periods:
         """Return the competition time limits of the market that holds a project."""
@@ -142,15 +134,13 @@ class HoldoutReader:
 
     async def fetch_rules(self, project_id: ProjectId) -> Rules | None:
         """Return the terms that a project's market sets for all competitions, or None before contracts 0.4.0."""
-        if not self._has_guarantees(project_id):
+        if self._lacks_view(project_id, "rules"):
             return None
         view = self._build_view(project_id, "rules")
         return view.parse_struct(await fetch_view(self._rpc, view), Rules)
 
     async def fetch_payer(self, project_id: ProjectId, number: int) -> Address:
         """Return the account that paid a claim's bond and gets its refund. It is usually the claim's author."""
-        if not self._has_guarantees(project_id):
-            return (await self.fetch_claim(project_id, number)).author
         return Address((await self._fetch(project_id, "payerOf", number))[0])
 
     async def fetch_is_competition(self, project_id: ProjectId) -> bool:
@@ -163,8 +153,6 @@ class HoldoutReader:
 
     async def fetch_task_kind(self, project_id: ProjectId, index: SubmissionIndex) -> TaskKind:
         """Return whether a submission is the check of a test set, a claim that follows such a check, or neither."""
-        if not self._has_guarantees(project_id):
-            return TaskKind.OTHER
         return TaskKind((await self._fetch(project_id, "taskKindOf", index))[0])
 
     async def fetch_tasks_left(self, project_id: ProjectId, index: SubmissionIndex) -> int:
@@ -175,17 +163,13 @@ class HoldoutReader:
         missed, prepaid = (int(view.parse(answer)[0]) for view, answer in zip(views, answers, strict=True))
         return max(1, FREE_CLAIM_TASKS - missed) + prepaid  # a prepaid task is deducted when it starts
 
-    def _has_guarantees(self, project_id: ProjectId) -> bool:
-        return self._deployment.get_release(project_id).has_guarantees
-
-    def _has_payer_claims(self, project_id: ProjectId) -> bool:
-        return self._deployment.get_release(project_id).has_payer_claims
-
-    def _has_invitations(self, project_id: ProjectId) -> bool:
-        return self._deployment.get_release(project_id).has_invitations
+    def _lacks_view(self, project_id: ProjectId, function: str) -> bool:
+        return lacks_view(self._deployment.get_release(project_id), function)
 
     async def _fetch(self, project_id: ProjectId, function: str, *arguments: object) -> tuple[Any, ...]:
         """Call a view whose first argument is the project, and return its decoded results."""
+        if self._lacks_view(project_id, function):
+            return await emulate_view(self, project_id, function, arguments)
         view = self._build_view(project_id, function, project_id, *arguments)
         return view.parse(await fetch_view(self._rpc, view))
 

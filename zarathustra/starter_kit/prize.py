@@ -160,16 +160,6 @@ def describe_guarantee(guaranteed: str | None, cancel_until: str) -> str:
     )
 
 
-def describe_weaker_rules(*, can_always_cancel: bool) -> str:
-    """Warn about a competition that was opened as in release 0.3.0. On that release's contracts, it is weaker still."""
-    until = "at any time, even after you have revealed your entry" if can_always_cancel else "until the release"
-    return (
-        f"This competition has the weaker rules of release 0.3.0. The owner can call it off {until}, and keeps the "
-        "prize if it withholds the test set. The owner also chose how long operators get, so a short outage can cost "
-        "a true claim its bond."
-    )
-
-
 def _round_down(amount: int) -> int:
     step = int(10 ** max(len(str(amount)) - SHOWN_DIGITS, 0))
     return amount // step * step

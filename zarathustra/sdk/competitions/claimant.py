@@ -10,19 +10,20 @@ from typing import Final
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.competition import Stage
+from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.formatting.competitions import describe_last_tasks
 from zarathustra.core.turn import Action, choose_action
 from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionIndex
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.runtime.uploads.sender import PROXY_LIMIT
 from zarathustra.sdk.accounts.payments import prepare_payment
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.competitions.positions import Position, require_ticket
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.uploads import find_competition_uploads
-from zarathustra.sdk.submissions.contributor import upload_model, uploading_model
+from zarathustra.sdk.submissions.contributor import upload_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket
@@ -32,6 +33,8 @@ LAST_TASKS: Final = 2  # with no more than these left, which is on the fifth day
 LAST_CHANCE_SECONDS: Final = 6 * 3_600
 MIN_UPLOAD_SECONDS: Final = 10
 CHECK_BLOCKS: Final = 5  # between checks that the gateways serve a revealed model
+
+ClaimStep = Callable[[Position], Awaitable[None]]
 
 
 class Claimant:
@@ -50,11 +53,12 @@ class Claimant:
         self._next_upload: dict[Ticket, BlockNumber] = {}
         self._next_check = BlockNumber(0)
 
-    async def prepare_claim(self, position: Position) -> None:
-        """Check that the model can be uploaded, and give operators the test set unless they have proved to hold it.
+    def get_steps(self) -> dict[Stage, ClaimStep]:
+        """Return the step for each stage in which a claim needs a transaction."""
+        return {Stage.YOUR_TURN: self.enter, Stage.REFUNDABLE: self.refund}
 
-        The claim goes ahead without the latter, since operators may well find the test set on the owner's node.
-        """
+    async def prepare_claim(self, position: Position) -> None:
+        """Check that the model can be uploaded."""
         try:
             await self._probe_uploads(position)
         except Retry as error:
@@ -62,13 +66,6 @@ class Claimant:
                 error.add_note("No bond is paid, because the entry could not be uploaded now.")
                 raise
             self._notify(build_warning(f"Claims close soon, so yours goes ahead although uploads fail now: {error}"))
-        if position.competition.has_check:
-            return
-        try:
-            await self._upload_test_set(position)
-        except Retry:
-            text = "The upload service did not take the test set, so operators must find it elsewhere on IPFS."
-            self._notify(build_warning(text))
 
     async def claim(self, position: Position, gain: Micro) -> None:
         """Pay the bond and claim the prize."""
@@ -78,30 +75,12 @@ class Claimant:
         await self._client.holdout.claim(self._project_id, require_ticket(position).commitment, gain, value=value)
 
     async def enter(self, position: Position) -> None:
-        """Take the claim's turn. With a checked test set, this also uploads and reveals the model."""
+        """Take the claim's turn: upload the model and reveal it."""
         ticket, holdout = self._get_opening(position), self._client.holdout
-        if position.competition.has_check:
-            opening = self._project_id, ticket.parameters_cid, ticket.salt
-            await holdout.validate_entry(*opening)
-            await self._require_unless_late(position, self._upload_model_if_due)
-            await holdout.enter_and_reveal(*opening)
-        else:
-            await self._require_unless_late(position, self._prepare_reveal)  # entering starts a much shorter deadline
-            await holdout.enter(self._project_id)
-
-    async def reveal(self, position: Position) -> None:
-        """Upload and reveal the model of a claim that was entered without it."""
-        client, ticket, index = self._client, require_ticket(position), position.competition.index
-        reveal = self._project_id, index, ticket.parameters_cid, ticket.salt
-        try:
-            await client.market.validate_reveal(*reveal)
-        except Invalid:
-            if choose_action(await fetch_turn(self._reader, ticket, index)) is Action.STOP_CLOCK:
-                await client.market.advance_if_due(self._project_id)
-            raise
-        async with uploading_model(client, ticket, index, self._models.read_model(ticket)):
-            await client.market.reveal(*reveal)
-        await self._schedule_upload(ticket)
+        opening = self._project_id, ticket.parameters_cid, ticket.salt
+        await holdout.validate_entry(*opening)
+        await self._require_unless_late(position, self._upload_model_if_due)
+        await holdout.enter_and_reveal(*opening)
 
     async def support_verification(self, position: Position) -> None:
         """Keep a revealed claim from expiring, and keep its files available to the operators."""
@@ -118,6 +97,10 @@ class Claimant:
             with suppress(ZarathustraError):  # a missing test set delays the verdict, but is not the entrant's fault
                 await self._upload_test_set(position)
 
+    async def prolong_if_due(self) -> None:
+        """Lengthen the current period during an outage. Without operators, there may be no keeper to do this."""
+        await self._client.holdout.send_if_due("prolong", self._project_id)
+
     async def refund(self, position: Position) -> None:
         await self._client.holdout.refund(self._project_id, position.number)
 
@@ -127,25 +110,20 @@ class Claimant:
         A missed turn loses the bond for certain, whereas an upload can still succeed after the reveal.
         """
         seconds_left = position.competition.turn_until - (await fetch_head(self._reader.rpc)).timestamp_s
-        is_late = seconds_left <= (await self._reader.holdout.fetch_periods(self._project_id)).turn_time / 2
+        is_half_over = seconds_left <= (await self._reader.holdout.fetch_periods(self._project_id)).turn_time / 2
         try:
             async with asyncio.timeout(max(MIN_UPLOAD_SECONDS, seconds_left / 2)):
                 await prepare(position)
         except TimeoutError:
             return
         except ZarathustraError:
-            if not is_late:
+            if not is_half_over:
                 raise
 
     async def _is_last_chance(self, position: Position) -> bool:
         """Return whether to claim despite an outage, which would cost the prize now and may be over before the turn."""
         seconds_left = position.competition.claims_until - (await fetch_head(self._reader.rpc)).timestamp_s
-        return position.competition.has_check and seconds_left <= LAST_CHANCE_SECONDS
-
-    async def _prepare_reveal(self, position: Position) -> None:
-        await self._probe_uploads(position)
-        with suppress(Retry):  # a precaution only: the service pinned the file before the claim
-            await self._upload_test_set(position)
+        return seconds_left <= LAST_CHANCE_SECONDS
 
     async def _probe_uploads(self, position: Position) -> None:
         """Raise if the model is missing, or the operators would not accept its upload."""
@@ -188,11 +166,12 @@ class Claimant:
 
     async def _extend_if_due(self, position: Position) -> None:
         place = self._project_id, position.competition.index
-        if position.competition.has_check:
-            if (left := await self._reader.holdout.fetch_tasks_left(*place)) <= LAST_TASKS:
-                self._notify(build_warning(describe_last_tasks(*place, left)))
-        elif self._reader.deployment.get_release(self._project_id).has_guarantees:
-            return  # an expired claim gets another turn for free, and the owner cannot close the project meanwhile
+        if (left := await self._reader.holdout.fetch_tasks_left(*place)) <= LAST_TASKS:
+            self._notify(build_warning(describe_last_tasks(*place, left)))
+        await self._buy_task_if_due(position)
+
+    async def _buy_task_if_due(self, position: Position) -> None:
+        place = self._project_id, position.competition.index
         if place[1] not in self._extenders:
             self._extenders[place[1]] = Extender(self._client, *place, limit=self._max_extensions, notify=self._notify)
         await self._extenders[place[1]].extend_if_due()
@@ -200,4 +179,5 @@ class Claimant:
     def _get_opening(self, position: Position) -> Ticket:
         """Return the ticket whose salt opens a claim. A relayer may have claimed with its own copy."""
         ticket = require_ticket(position)
-        return list_openings(self._reader, ticket)[position.claim.commitment] if position.claim else ticket
+        openings = get_commitments(self._reader, self._project_id).list_openings(ticket)
+        return openings[position.claim.commitment] if position.claim else ticket

@@ -11,7 +11,7 @@ process can be killed at any point and restarted, and several can run at once.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -25,7 +25,9 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.claimant import Claimant
+from zarathustra.legacy.competitions.claimant import Version1Claimant
+from zarathustra.sdk.competitions.claimant import Claimant, ClaimStep
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant_warnings import (
     BEFORE_CLAIMS_CLOSE,
     fetch_balance_warning,
@@ -33,7 +35,6 @@ from zarathustra.sdk.competitions.entrant_warnings import (
     find_claim_without_ticket,
 )
 from zarathustra.sdk.competitions.local_models import LocalModels, build_missing_model_error
-from zarathustra.sdk.competitions.payer_tickets import needs_copies
 from zarathustra.sdk.competitions.positions import Entries, fetch_entries
 from zarathustra.sdk.competitions.positions import Position as Position  # noqa: PLC0414  (released here)
 from zarathustra.sdk.competitions.positions import fetch_position as fetch_position  # noqa: PLC0414
@@ -88,6 +89,7 @@ class Entrant:
         self._notify = skip_repeats(notify)
         self._models = LocalModels(client.reader, tickets, project_id)
         self._claimant = Claimant(client, project_id, self._models, self._notify, max_extensions)
+        self._version1_claimant = Version1Claimant(client, project_id, self._models, self._notify, max_extensions)
         self._relay = Relay(client, tickets, project_id, self._notify)
         self._registrar = Registrar(client, tickets, project_id, self._notify)
         self._is_reported: bool | None = None  # the score for the final ranking; False if the relayer was down
@@ -268,10 +270,7 @@ class Entrant:
         """Score the unclaimed models, and return the best one's position: CLAIMABLE, STANDING_BY or NO_GAIN."""
         project, competition = entries.project, entries.competition
         misstated = {one.claim.commitment for one in entries.misstated if one.claim}
-        void = [
-            one for one in entries.unclaimed if one.commitment in misstated and needs_copies(self._client.reader, one)
-        ]
-        tickets = [one for one in entries.unclaimed if one not in void]
+        tickets = get_commitments(self._client.reader, self._project_id).list_claimable(entries.unclaimed, misstated)
         if (best := await self._models.find_best(competition, tickets)) is None:
             return None
         ticket, scores = best
@@ -297,13 +296,11 @@ class Entrant:
             if not await self._relay.must_reveal(position):
                 return False
         elif position.stage is Stage.VERIFYING:
-            await self._claimant.support_verification(position)
-        steps: dict[Stage, Callable[[Position], Awaitable[None]]] = {
+            await self._get_claimant(position).support_verification(position)
+        steps: dict[Stage, ClaimStep] = {
             Stage.UNREGISTERED: lambda _position: self._register(entries),
             Stage.CLAIMABLE: self._claim,
-            Stage.YOUR_TURN: self._claimant.enter,
-            Stage.REVEALING: self._claimant.reveal,
-            Stage.REFUNDABLE: self._claimant.refund,
+            **self._get_claimant(position).get_steps(),
         }
         if (step := steps.get(position.stage)) is None:
             return False
@@ -315,14 +312,16 @@ class Entrant:
             await self._recover_from_revert(position, error)
         return True
 
+    def _get_claimant(self, position: Position) -> Claimant:
+        return self._claimant if position.competition.has_check else self._version1_claimant
+
     async def _recover_from_revert(self, position: Position, error: Invalid) -> None:
         """Return if a keeper or another process was faster, or the phase has changed. Otherwise raise Retry."""
         now = await self._choose_position(await self._fetch_entries())
         if (now.stage, now.ticket) != (position.stage, position.ticket):
             return
         # The market or its token is paused, it has too few operators, or the RPC node lags.
-        if position.competition.has_check:  # without operators, there may be no keeper to do this
-            await self._client.holdout.send_if_due("prolong", self._project_id)
+        await self._get_claimant(position).prolong_if_due()
         if position.stage is Stage.REFUNDABLE:
             text = f"If the token has blocked your account, run `submission refund {self._project_id} --to ADDRESS`."
             self._notify(build_warning(text))
@@ -338,9 +337,9 @@ class Entrant:
     async def _claim(self, position: Position) -> None:
         if position.scores is None or position.ticket is None:
             raise ValueError("a claimable model has a ticket and scores")
-        await self._claimant.prepare_claim(position)
+        await self._get_claimant(position).prepare_claim(position)
         try:
-            await self._claimant.claim(position, position.scores.gain_lower_bound)
+            await self._get_claimant(position).claim(position, position.scores.gain_lower_bound)
         except Retry as error:
             self._may_have_claimed |= not isinstance(error, Refused)  # the claim may have been sent
             raise

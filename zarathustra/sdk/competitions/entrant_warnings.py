@@ -4,8 +4,6 @@ import asyncio
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from zarathustra.chain.block_time import fetch_block_seconds
-from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.sending.pool import AccountView
@@ -14,11 +12,11 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core.competition import BOND_DIVISOR, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
-from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
-from zarathustra.sdk.competitions.payer_tickets import list_openings
+from zarathustra.legacy.competitions.texts import UNPROTECTED_MARKET, describe_unchecked_sequence
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.positions import Entries, Position, fetch_entries
 from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
@@ -45,8 +43,7 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     has_guarantees = reader.deployment.get_release(project_id).has_guarantees
     guaranteed = competition.details.guaranteed
     rules = {
-        "On these contracts (0.3.0), the owner can close the project at any time. If your revealed entry then gets no "
-        "verdict, the owner has it without paying. False claims can also get their bonds back.": not has_guarantees,
+        UNPROTECTED_MARKET: not has_guarantees,
         "No part of the prize is guaranteed, and the owner can call the competition off until it releases the test "
         "set.": has_guarantees and not guaranteed,
         "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, and "
@@ -62,22 +59,12 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
         "block it.": project.quorum_bps > MIN_QUORUM_BPS,
     }
     found = [text for text, applies in rules.items() if applies]
-    return found if competition.has_check else [*found, await _describe_unchecked_sequence(reader, project)]
+    return found if competition.has_check else [*found, await describe_unchecked_sequence(reader.rpc, project)]
 
 
 async def _has_margin(reader: Reader, project_id: ProjectId) -> bool:
     measure = await fetch_measure(reader, project_id)
     return measure is not UNKNOWN_MEASURE and not measure.is_plain_gain
-
-
-async def _describe_unchecked_sequence(reader: Reader, project: StoredProject) -> str:
-    head, block_seconds = await fetch_head(reader.rpc), await fetch_block_seconds(reader.rpc)
-    minutes = max(1, round(project.max_attempts * project.attempt_blocks * block_seconds / 60))
-    end = format_date(int(head.timestamp_s + (project.open_until - head.number) * block_seconds) // 60 * 60)
-    return (
-        f"Claims open before operators have checked the test set. An evaluation lasts {minutes:,} min, and an outage "
-        f"of half that time can cost you the bond. A claim that has no verdict by about {end} is not paid."
-    )
 
 
 async def fetch_balance_warning(reader: Reader, account: Address, project: StoredProject, stage: Stage) -> str:
@@ -116,7 +103,8 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
     except Retry:  # many public nodes serve no old logs
         return f"The node cannot list your registrations in project {project_id}, so some may have no ticket here."
     unclaimed = set(registered) - {one.claim.commitment for one in entries.claimed if one.claim}
-    unclaimed -= {commitment for ticket in entries.registered_at for commitment in list_openings(reader, ticket)}
+    scheme = get_commitments(reader, project_id)
+    unclaimed -= {commitment for ticket in entries.registered_at for commitment in scheme.list_openings(ticket)}
     if entries.has_joined:
         unclaimed &= set((await reader.holdout.fetch_choice(project_id, account)).commitments)
     unclaimed = {one for one in unclaimed if not folder.has_ticket(chain_id, project_id, one)}

@@ -23,8 +23,8 @@ from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.sdk.accounts.gasless import authorize_withdrawal
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.payer_tickets import fetch_ticket_for
 from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, fetch_entries
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
@@ -94,7 +94,8 @@ class Leaver:
         """Send a model with its salt, and with permission to claim any gain of at least `min_gain`."""
         if (is_private := self.choice.is_private(ticket)) and view.is_legacy:
             self.notify(build_warning(f"The relayer {view.url} runs 0.4.0, and shows even private scores."))
-        own, model = await fetch_ticket_for(self.client.reader, ticket, view.url), self.models.read_model(ticket)
+        own = await get_commitments(self.client.reader, ticket.project_id).fetch_ticket_for(ticket, view.url)
+        model = self.models.read_model(ticket)
         account = await sign_in(self.client, view.client)
         await account.put_claim(own.project_id, model, own.parameters_cid, own.salt, min_gain, is_private=is_private)
 
@@ -134,8 +135,8 @@ class Leaver:
             raise Invalid(Reason.BAD_KEY, "this competition was published without a key for encrypted entries")
         if view.is_owner:
             self.notify(build_warning(OWNER_WARNING.format(url=view.url)))
-        own, is_private = await fetch_ticket_for(reader, ticket, view.url), self.choice.is_private(ticket)
-        model = self.models.read_model(ticket)
+        own = await get_commitments(reader, ticket.project_id).fetch_ticket_for(ticket, view.url)
+        is_private, model = self.choice.is_private(ticket), self.models.read_model(ticket)
         work = await _fetch_work(reader, ticket.project_id, model)
         ciphertext = await asyncio.to_thread(encrypt_entry, key, model, own.salt)
         account = await sign_in(self.client, view.client)

@@ -3,7 +3,7 @@
 from zarathustra.core.reasons import Reason
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import MAX_COMMITMENTS
-from zarathustra.sdk.competitions.payer_tickets import list_openings
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers_of, sign_in
@@ -13,7 +13,7 @@ from zarathustra.sdk.submissions.tickets import Ticket
 
 async def send_note(client: Client, ticket: Ticket, file_hash: bytes, text: str, notify: Notify) -> None:
     """Send a note to the leaderboard's relayer and one more, and warn if it has a text that neither takes."""
-    commitments = [*list_openings(client.reader, ticket)][:MAX_COMMITMENTS]
+    commitments = [*get_commitments(client.reader, ticket.project_id).list_openings(ticket)][:MAX_COMMITMENTS]
 
     async def send(relayer: RelayerClient) -> None:
         await (await sign_in(client, relayer)).put_note(ticket.project_id, commitments, file_hash, text)

@@ -25,8 +25,8 @@ from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.accounts.amounts import name_token
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.leaderboards import describe_placement
-from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
@@ -223,7 +223,8 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
         raise Retry(Reason.STALE_HEAD, "the node does not know all claims yet")
     if not competition.phase.is_over and any(claim.status is ClaimStatus.WON for claim in claims):
         competition = await reader.holdout.fetch_competition(project_id)  # it was settled between the two reads
-    by_commitment = {commitment: ticket for ticket in tickets for commitment in list_openings(reader, ticket)}
+    scheme = get_commitments(reader, project_id)
+    by_commitment = {commitment: ticket for ticket in tickets for commitment in scheme.list_openings(ticket)}
     payee = (await reader.holdout.fetch_payee(project_id, author)).address if competition.phase is Phase.WON else author
     claimed = [
         Position(

@@ -15,11 +15,11 @@ from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
 from zarathustra.relaying.responses import LATER_CHOICE
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admission, fill_slots
-from zarathustra.sdk.competitions.payer_tickets import derive_ticket, needs_copies
 from zarathustra.sdk.competitions.positions import fetch_registration, list_tickets
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, fetch_views
+from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import list_relayers_of, sign_in, try_relayers
@@ -58,18 +58,8 @@ class Registrar:
     async def register_copies(self, ticket: Ticket) -> None:
         """Register a commitment for each of two relayers, where the market needs that. A failure is only a warning."""
         choice = self._file.load()
-        if not needs_copies(self._reader, ticket) or not (choice.is_free or ticket.parameters_cid in choice.encrypted):
-            return
-        views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
-        # A relayer of 0.4.0 registers only 20 commitments per account, and copies would use them up.
-        relayers = [view.client for view in views if not view.is_legacy]
-        for view in views[:WANTED_RELAYERS]:
-            own_first = sorted(relayers, key=lambda one: one.url != view.url)
-            with suppress(ZarathustraError):
-                await self._register(derive_ticket(ticket, view.url), own_first)
-                continue
-            text = f"The relayer {view.url} gets no commitment of its own, so its false claim could void your entry."
-            self._notify(build_warning(text))
+        if choice.is_free or ticket.parameters_cid in choice.encrypted:
+            await get_commitments(self._reader, self._project_id).register_copies(ticket, self._register, self._notify)
 
     async def choose(self, commitments: tuple[bytes, ...]) -> None:
         """Replace the set of entries that count in a competition by invitation."""

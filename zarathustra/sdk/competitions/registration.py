@@ -341,8 +341,8 @@ async def register(
 async def _validate_registration(reader: Reader, project_id: ProjectId, length: int) -> None:
     competition = await reader.holdout.fetch_competition(project_id)
     if competition.phase is not Phase.REGISTRATION:
-        is_late = (await fetch_head(reader.rpc)).timestamp_s >= competition.deadline
-        why = "the deadline has passed" if is_late else "the project is closed"
+        is_past_deadline = (await fetch_head(reader.rpc)).timestamp_s >= competition.deadline
+        why = "the deadline has passed" if is_past_deadline else "the project is closed"
         error = Invalid(Reason.WRONG_PHASE, f"too late to register: {why}", deadline=format_date(competition.deadline))
         error.add_note("To restore an entry from another machine, you need the same account and the same file.")
         raise error

@@ -24,10 +24,10 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import EntryState, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer
+from zarathustra.sdk.competitions.commitments import get_commitments
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
 from zarathustra.sdk.competitions.leaving import Leaver, confirm_left
 from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.payer_tickets import fetch_ticket_for, needs_copies
 from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, require_ticket
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
@@ -114,7 +114,7 @@ class Relay:
             raise self._problem.with_traceback(None)
         if self._problem is not None:
             self._notify(build_warning(f"No relayer confirms that it has your entry: {self._problem}"))
-        if position.stage is Stage.RELAYED and not self.expects_claim(position) and await self._is_late(entries):
+        if position.stage is Stage.RELAYED and not self.expects_claim(position) and await self._is_overdue(entries):
             what = "claimed for you" if entries.has_prize else "scored your entry"
             raise Retry(Reason.RELAYER_FAILED, f"the relayer has not {what} yet. {await self._explain_paying(entries)}")
 
@@ -150,10 +150,10 @@ class Relay:
         """After the release, see to it that two relayers have the best model, or all if those are late."""
         entries, ticket = leaver.entries, require_ticket(position)
         views, errors = await fetch_views(self._reader, self._project_id, self._client.address)
-        is_late = await self._is_late(entries)
+        is_overdue = await self._is_overdue(entries)
 
         async def supply(view: RelayerView, holders: Sequence[RelayerView]) -> RelayerView | None:
-            working = sum(not is_late or _has_done_its_part(one, entries, position) for one in holders)
+            working = sum(not is_overdue or _has_done_its_part(one, entries, position) for one in holders)
             is_wanted = view.holds(ticket) or await self._should_add(view, position, working)
             return await self._supply(leaver, view, position) if is_wanted else None
 
@@ -169,7 +169,7 @@ class Relay:
         if position.claim and position.competition.phase is not Phase.CLAIMS:
             return False
         reader, ticket = self._reader, require_ticket(position)
-        could_void = needs_copies(reader, ticket) and await fetch_ticket_for(reader, ticket, view.url) == ticket
+        could_void = await get_commitments(reader, ticket.project_id).could_void(ticket, view.url)
         is_last_resort = could_void or (view.is_legacy and self.choice.is_private(ticket))
         return working < (1 if is_last_resort else WANTED_RELAYERS)
 
@@ -187,7 +187,7 @@ class Relay:
         await leaver.sign_payee(view)
         return view
 
-    async def _is_late(self, entries: Entries) -> bool:
+    async def _is_overdue(self, entries: Entries) -> bool:
         period = (await self._reader.holdout.fetch_periods(self._project_id)).claim_time
         return is_relayer_late(await self._fetch_time(), until=entries.competition.claims_until, period=period)
 

@@ -25,6 +25,7 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.kinds.registry import find_guide
 from zarathustra.kinds.scripts import write_training
+from zarathustra.legacy.competitions.texts import describe_weaker_rules
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_artefacts, name_files
@@ -45,7 +46,7 @@ from zarathustra.starter_kit.brief import (
     write_competition_invitation,
     write_invitation,
 )
-from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
+from zarathustra.starter_kit.prize import Prize, describe_guarantee
 
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
@@ -149,7 +150,7 @@ def _add_competition(brief: Brief, competition: Competition, prize: Prize, relea
         guaranteed = prize.format_amount(details.guaranteed) if details.guaranteed else None
         promise = describe_guarantee(guaranteed, format_date(details.cancel_until))
     else:
-        promise = describe_weaker_rules(can_always_cancel=not release.has_guarantees)
+        promise = describe_weaker_rules(release)
     invitation = write_competition_invitation(
         prize.measure, Micro(prize.min_gain), total, deadline=competition.deadline, prize=prize
     )

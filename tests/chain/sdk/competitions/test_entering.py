@@ -3,7 +3,7 @@
 import asyncio
 import shutil
 from collections.abc import AsyncIterator
-from dataclasses import replace
+from dataclasses import astuple, replace
 from itertools import count
 from pathlib import Path
 
@@ -259,7 +259,7 @@ async def test_entrant_uploads_its_copy_of_a_test_set_lost_after_the_claim(conte
     await claim_best(contest)
     await contest.end_claims()
     contest.market.artefacts.forget_everything()
-    for artefact in filter(None, vars(ARTEFACTS).values()):
+    for artefact in filter(None, astuple(ARTEFACTS)):
         await contest.market.artefacts.add(artefact)
     await win(contest)
     assert await is_stored(contest, TEST_SET)

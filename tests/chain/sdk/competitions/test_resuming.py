@@ -4,7 +4,7 @@ import asyncio
 import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 
 import pytest
 import pytest_asyncio
@@ -299,7 +299,7 @@ async def test_lost_model_and_test_set_are_uploaded_again_during_verification(co
     entrant, store = Screen(contest).start(), contest.market.artefacts
     assert (await entrant.resume()).stage is Stage.VERIFYING
     store.forget_everything()
-    for artefact in filter(None, vars(contest.artefacts).values()):
+    for artefact in filter(None, astuple(contest.artefacts)):
         await store.add(artefact)
     await entrant.resume()
     assert not await is_stored(contest, BEST)

@@ -4,7 +4,7 @@ import asyncio
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import astuple, dataclass, replace
 from enum import StrEnum
 from itertools import count
 from pathlib import Path
@@ -58,7 +58,7 @@ class Place:
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
         self.market.artefacts.forget_everything()
-        for artefact in filter(None, vars(ARTEFACTS).values()):
+        for artefact in filter(None, astuple(ARTEFACTS)):
             await self.market.artefacts.add(artefact)
 
     async def fetch_paid(self) -> int:

@@ -21,7 +21,8 @@ from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.measures import OWN_CODE
-from zarathustra.starter_kit.prize import describe_guarantee, describe_weaker_rules
+from zarathustra.legacy.competitions.texts import describe_weaker_rules
+from zarathustra.starter_kit.prize import describe_guarantee
 
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 LONG: Final = 10 * DAY  # longer durations are shown in whole days
@@ -100,7 +101,7 @@ def describe_promise(project: Project, release: Release) -> str:
     if competition is None or competition.deadline is None or Phase[competition.phase].is_over:
         return ""
     if not competition.has_check or competition.cancel_until is None:
-        return describe_weaker_rules(can_always_cancel=not release.has_guarantees)
+        return describe_weaker_rules(release)
     if competition.claims_until:
         return "This competition cannot be called off any more."
     if project.is_class:

@@ -5,10 +5,7 @@
 
 from dataclasses import dataclass
 from math import prod
-from typing import Final, cast
-
-import numpy as np
-from numpy.typing import NDArray
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from zarathustra.formats.ops.costs import (
     Arguments,
@@ -20,6 +17,9 @@ from zarathustra.formats.ops.costs import (
     require,
     require_growth,
 )
+
+if TYPE_CHECKING:
+    from numpy.typing import NDArray
 
 WINDOW_ARGUMENTS: Final = ("kernel", "stride", "dilation", "before", "after")
 
@@ -38,8 +38,10 @@ class Window:
     def reach(self) -> int:
         return self.dilation * (self.kernel - 1) + 1
 
-    def list_positions(self, size: int, *, ceil_mode: int = 0) -> NDArray[np.int64]:
+    def list_positions(self, size: int, *, ceil_mode: int = 0) -> "NDArray[Any]":
         """Return the input positions of each window, as windows × kernel. Those in the padding are out of range."""
+        import numpy as np  # lazy: commands that only read an architecture start without it
+
         room = size + self.before + self.after - self.reach + (self.stride - 1 if ceil_mode else 0)
         starts = np.arange(0, room + 1, self.stride) - self.before
         starts = starts[starts < size] if ceil_mode else starts

@@ -95,7 +95,7 @@ def test_faulty_gateway_is_replaced_within_seconds(fault: str) -> None:
 
 
 def test_too_few_holders_is_an_error_that_names_the_causes() -> None:
-    with pytest.raises(Retry, match="too few of the operators' gateways accepted the model") as caught:
+    with pytest.raises(Retry, match="too few of the operators' gateways accepted the entry") as caught:
         put_model(build_gateways("store_full", "store_full", "dead", ""))
     assert caught.value.details == {"accepted": 1, "failed": "2 store_full, 1 gateway_failed", "answer": "store_full"}
     with pytest.raises(Retry, match="few are published"):

@@ -7,7 +7,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import PublicSplit, build_public_split
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.folder import read_project_model
+from zarathustra.sdk.projects.folder import build_data_files, read_project_model
 from zarathustra.sdk.training.starter_kit import build_starter_kit
 
 
@@ -24,6 +24,11 @@ async def build_kit(
     """Return the starter kit's files by name. Deprecated: use `build_starter_kit`."""
     spec = ProjectSpec(architecture=architecture, evaluator=evaluator, preprocessing=preprocessing, metadata=metadata)
     return await build_starter_kit(reader, project_id, spec, data)
+
+
+def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+    """Return a table's training rows by file name. Deprecated: use `build_data_files`."""
+    return build_data_files(ProjectSpec(preprocessing=preprocessing), data)
 
 
 def read_model_file(path: Path, architecture: bytes) -> bytes:

@@ -2,13 +2,21 @@
 
 from collections.abc import Sequence
 
+from zarathustra.core.types import ProjectId
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import Supervised
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.registry import get_kind
-from zarathustra.kinds.scripts import choose_open_script
+from zarathustra.kinds.scripts import build_training_files, choose_open_script
 from zarathustra.starter_kit.scripts import Script, Step
 from zarathustra.starter_kit.training import choose_settings, list_steps
+
+
+def write_training(
+    project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
+) -> dict[str, bytes]:
+    spec = ProjectSpec(architecture=architecture, evaluator=evaluator, preprocessing=preprocessing)
+    return build_training_files(project_id, spec)
 
 
 def build_open_script(architecture: OpenArchitecture, evaluator: bytes, preprocessing: bytes) -> Script | None:

@@ -16,7 +16,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Node
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.evaluator import parse_evaluator  # noqa: TID251
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.ops.costs import Shape, get_integer
 

@@ -11,7 +11,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import CPU, EXACT
 from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
-from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_open_architecture
@@ -22,7 +22,7 @@ from zarathustra.formats.preprocessing import (
     TextPreprocessing,
     find_preprocessing,
 )
-from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
+from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator  # noqa: TID251
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000

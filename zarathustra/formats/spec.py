@@ -10,14 +10,14 @@ from typing import Final, Literal, Self, TypeAlias, TypedDict, Unpack
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
 from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.holdout import Holdout, find_holdout
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
+from zarathustra.formats.evaluators.holdout import Holdout, find_holdout  # noqa: TID251
 from zarathustra.formats.measures import Measure, build_measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.open_architecture import (
     AnyArchitecture,
     OpenArchitecture,
-    is_open_architecture,
+    is_open_architecture,  # noqa: TID251
     parse_open_architecture,
 )
 from zarathustra.formats.preprocessing import (
@@ -31,7 +31,7 @@ from zarathustra.formats.preprocessing import (
     list_attachments,
     parse_preprocessing,
 )
-from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_python_evaluator
+from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_python_evaluator  # noqa: TID251
 from zarathustra.formats.work import load_evaluator
 
 SpecFile: TypeAlias = Literal["architecture", "evaluator", "preprocessing", "metadata"]
@@ -157,9 +157,14 @@ class ProjectSpec:
         """The architecture, for callers that need a fixed one. Raises Invalid if it is open."""
         return parse_architecture(self.get_file("architecture"))
 
+    @property
+    def output_scale(self) -> float:
+        """The number by which regression errors are divided before scoring. Only an open architecture declares one."""
+        return self.open_architecture.output_specs[0].scale if self.has_open_architecture else 1.0
+
     @cached_property
     def evaluator(self) -> Evaluator:
-        """The declarative evaluator, without its data set. Raises Invalid for a Python evaluator."""
+        """The declarative evaluator, for the fewest rounds and without its data set. Raises Invalid for Python code."""
         return parse_evaluator(self.get_file("evaluator"), self.architecture.engine)
 
     @cached_property
@@ -181,8 +186,7 @@ class ProjectSpec:
         """The project's metric, with errors in the target's own unit. Raises Invalid only for a malformed evaluator."""
         with suppress(Invalid):
             if not self.has_python_evaluator and self.architecture.engine_spec.is_bit_exact:
-                scale = self.open_architecture.output_specs[0].scale if self.has_open_architecture else 1.0
-                return build_measure(self.evaluator, self._valid_preprocessing, scale)
+                return build_measure(self.evaluator, self._valid_preprocessing, self.output_scale)
         get = self.get_file
         return describe_evaluator(get("evaluator"), get("preprocessing"), get("architecture"))
 

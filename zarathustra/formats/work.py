@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet, count_file_rows, load_data
-from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
 from zarathustra.formats.evaluators.goals import scale_goal
 from zarathustra.formats.evaluators.holdout import BLOCKS, MAX_ROWS
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture

@@ -7,14 +7,11 @@ from zarathustra.starter_kit.scripts import MODEL, NOTEBOOK, SCRIPT, Script, bui
 from zarathustra.starter_kit.training import choose_settings, list_steps
 
 
-def write_training(
-    project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
-) -> dict[str, bytes]:
+def build_training_files(project_id: ProjectId, spec: ProjectSpec) -> dict[str, bytes]:
     """Generate a project's training script and notebook, by file name; empty if the project is not supported.
 
     Raises Invalid if one of the project's files is malformed.
     """
-    spec = ProjectSpec(architecture=architecture, evaluator=evaluator, preprocessing=preprocessing)
     if (script := _choose_script(spec, "champion.safetensors")) is None:
         return {}
     tries, submits = ("would it win? This is free", "pays the bond and submits it")

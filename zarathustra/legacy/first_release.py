@@ -8,7 +8,7 @@ from zarathustra.formats.evaluators.data_set import DTYPES
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
-from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import find_shapes, read_tensors
 from zarathustra.store.port import ArtefactReader

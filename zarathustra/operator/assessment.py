@@ -22,7 +22,7 @@ from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import MACHINE_REASONS, LaterReason, Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Cid, ProjectId, Seed
-from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_any_architecture

@@ -18,7 +18,7 @@ from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import Tensors
-from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, prepare_python
+from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, prepare_python  # noqa: TID251
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sandbox.worker import Read
 from zarathustra.scoring.jobs import (

@@ -18,9 +18,9 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import FAILED_ROUND, ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import FLOAT32
-from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain
+from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain  # noqa: TID251
 from zarathustra.formats.opt_in import list_opt_ins
-from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.versions import find_level
 from zarathustra.scoring.holdout import validate_baseline
 from zarathustra.scoring.jobs import ScoringJob

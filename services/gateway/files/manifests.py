@@ -14,7 +14,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.project_history import BASELINE, History, Model
 from zarathustra.core.types import ZERO32, SubmissionIndex
-from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.named_file import find_named_cid, is_json_object, iter_linked_cids
 from zarathustra.store.cid import BlockId, Codec, parse_cid

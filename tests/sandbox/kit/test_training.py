@@ -11,7 +11,8 @@ from tests.kit.paths import ROOT
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
-from zarathustra.kinds.scripts import write_training
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.kinds.scripts import build_training_files
 from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT
 
 
@@ -24,7 +25,8 @@ def test_training_script_writes_parameters_that_fit_the_project(example: str, tm
     (tmp_path / "initial.safetensors").rename(tmp_path / "champion.safetensors")
     architecture = (tmp_path / "architecture.json").read_bytes()
     (evaluator,) = tmp_path.glob("evaluator.*")
-    kit = write_training(ProjectId(1), architecture, evaluator.read_bytes())
+    spec = ProjectSpec(architecture=architecture, evaluator=evaluator.read_bytes(), preprocessing=b"")
+    kit = build_training_files(ProjectId(1), spec)
     script = kit[SCRIPT].decode().replace("SECONDS = 30", "SECONDS = 0.5")
     (tmp_path / SCRIPT).write_text(script)
     ended = subprocess.run(  # noqa: S603  (our own script)

@@ -16,7 +16,8 @@ from zarathustra.core.promotion import mean_score
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.kinds.scripts import write_training
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.kinds.scripts import build_training_files
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT
@@ -28,7 +29,7 @@ VALIDATION_ROWS = TRAINING_ROWS // 5
 async def test_script_validation_score_matches_the_operator_score_for_each_metric(metric: str, tmp_path: Path) -> None:
     folder = write_competition(tmp_path / "squares", metric=metric)
     (folder / "initial.safetensors").rename(folder / "champion.safetensors")
-    kit = write_training(ProjectId(1), SQUARE, holdout_evaluator(metric))
+    kit = build_training_files(ProjectId(1), ProjectSpec(architecture=SQUARE, evaluator=holdout_evaluator(metric)))
     script = re.sub(r"torch.set_num_threads.*", "", kit[SCRIPT].decode())
     (folder / SCRIPT).write_text(
         script.replace("while stale < PATIENCE and time.monotonic() < end", "for _ in range(3)")

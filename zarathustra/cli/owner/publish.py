@@ -17,7 +17,6 @@ from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.closing import describe_cancel_period
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
@@ -114,7 +113,7 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
     if warning := check_engine_rounding(project.artefacts):
         steps.add("engine", wrap(warning, indent=INDENT), engine_warning=warning)
     if project.test_set:
-        estimate = parse_metadata(project.artefacts.metadata).baseline_score
+        estimate = project.spec.metadata.baseline_score
         for name, text in describe_competition(project, estimate).items():
             steps.add(name, wrap(text, indent=INDENT))
         steps.note(deadline=terms.deadline, guaranteed=terms.guaranteed, bond=terms.bond, min_gain=terms.min_gain)

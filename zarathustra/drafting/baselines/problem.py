@@ -8,8 +8,8 @@ import numpy as np
 
 from zarathustra.datasets.features import Rows
 from zarathustra.drafting.baselines.validation import PseudoValues, score_outputs
-from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.preprocessing import Array, Supervised, list_targets
+from zarathustra.formats.spec import ProjectSpec
 
 LARGE_TABLE: Final = 50_000  # rows; up to here, every step of the comparison uses all rows
 
@@ -74,7 +74,7 @@ def find_scale(architecture: bytes) -> float:
 
     A project that accepts any architecture declares this scale with its output. For a fixed architecture it is 1.
     """
-    return parse_open_architecture(architecture).output_specs[0].scale if is_open_architecture(architecture) else 1.0
+    return ProjectSpec(architecture=architecture).output_scale
 
 
 def sample_rows(rows: Rows, most: int) -> Rows:

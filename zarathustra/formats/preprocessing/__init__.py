@@ -1,6 +1,6 @@
 """Preprocessing: how raw rows become a model's inputs, and how its outputs become predictions."""
 
-from zarathustra.formats.preprocessing.attachments import find_attachments, list_attachments
+from zarathustra.formats.preprocessing.attachments import list_attachments
 from zarathustra.formats.preprocessing.dates import join_dates, locate_dates, split_dates
 from zarathustra.formats.preprocessing.encoding import (
     apply_preprocessing,
@@ -20,7 +20,6 @@ from zarathustra.formats.preprocessing.encoding import (
 from zarathustra.formats.preprocessing.file import (
     MAX_BYTES,
     encode_preprocessing,
-    find_prediction_files,
     find_preprocessing,
     parse_preprocessing,
 )
@@ -76,8 +75,6 @@ __all__ = [
     "decode_target",
     "encode_preprocessing",
     "encode_target",
-    "find_attachments",
-    "find_prediction_files",
     "find_preprocessing",
     "fold_text",
     "is_present",

@@ -3,7 +3,6 @@
 from typing import Final
 
 from zarathustra.core.types import Cid
-from zarathustra.formats.preprocessing.file import find_preprocessing
 from zarathustra.formats.preprocessing.schema import (
     ImagePreprocessing,
     PredictionFiles,
@@ -27,8 +26,3 @@ def list_attachments(preprocessing: Preprocessing) -> dict[str, Cid]:
     elif isinstance(preprocessing, SentencePreprocessing):
         named = {SENTENCE_TABLE: preprocessing.rows}
     return {name: Cid(cid) for name, cid in named.items() if cid}
-
-
-def find_attachments(preprocessing: bytes) -> dict[str, Cid]:
-    """Return the attachments that a preprocessing file names; none if the file is empty or invalid."""
-    return {} if (parsed := find_preprocessing(preprocessing)) is None else list_attachments(parsed)

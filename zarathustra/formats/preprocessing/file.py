@@ -204,11 +204,6 @@ def find_preprocessing(raw: bytes) -> Preprocessing | None:
     return None
 
 
-def find_prediction_files(raw: bytes) -> PredictionFiles | None:
-    """Return the setup of a competition on predictions, or None if the file is empty, invalid or of another kind."""
-    return parsed if isinstance(parsed := find_preprocessing(raw), PredictionFiles) else None
-
-
 def _parse_table(document: dict[str, object], *, is_raw: bool) -> Preprocessing:
     optional = ("decimal", "group", *(("weight", "other_targets") if is_raw else ()))
     validate_keys(document, "preprocessing", required=("columns", "target"), optional=optional)

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture, Node, parse_architecture
 from zarathustra.formats.engines import ENGINE_SPECS
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.evaluator import parse_evaluator  # noqa: TID251
 from zarathustra.formats.ops.costs import get_integer
 
 MAX_COLUMN_RATIO: Final = 2**16  # beyond it, fewer than 7 bits of the smaller column are left

@@ -11,7 +11,7 @@ import numpy as np
 
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import CPU, Architecture, parse_architecture
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.evaluator import parse_evaluator  # noqa: TID251
 from zarathustra.formats.evaluators.goals import METRIC_NAMES
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.costs import TensorSpec

@@ -20,10 +20,11 @@ from zarathustra.drafting.options import LICENCE, Options, Secrets
 from zarathustra.drafting.parts import Parts
 from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.measures import Measure, describe_evaluator
+from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import RELEASE_KEY, link_preprocessing, set_leaderboard
 from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
 from zarathustra.relaying.public_split import choose_step, round_score
@@ -137,13 +138,14 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     evaluator = encode_document({**_set_gain_rule(parts.evaluator, options), "data": data, "holdout": holdout})
     preprocessing = encode_preprocessing(parts.preprocessing)
 
-    measure = describe_evaluator(evaluator, preprocessing, parts.architecture)
+    spec = ProjectSpec(architecture=parts.architecture, evaluator=evaluator, preprocessing=preprocessing)
+    measure = spec.measure
     baseline, margins = _estimate_baseline(validation, measure), _estimate_margins(validation, hidden.rows)
     provable = _estimate_provable_gain(validation, margins, measure)
     fee = _choose_fee(parts, options)
     if options.prize is not None:
         options.progress("estimating what luck can gain")
-        estimate = partial(estimate_luck, parts.architecture, parts.baseline, evaluator, test_set, base=parts.base)
+        estimate = partial(estimate_luck, spec, parts.baseline, test_set, base=parts.base)
         prize, terms, warnings = _offer_prize(options, measure, baseline, estimate, fee)
     elif options.is_invited:
         prize, terms, warnings = _offer_no_prize(options, fee)
@@ -157,14 +159,21 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     metadata = link_preprocessing(metadata, compute_cid(preprocessing))
     board = parts.leaderboard
     split, inputs, labels = seal_leaderboard(board.tensors, secrets.labels_salt) if board else (None, b"", b"")
-    files = parts.architecture, parts.baseline, evaluator, set_leaderboard(metadata, split), training.content
+    spec = spec.extend(metadata=set_leaderboard(metadata, split))
     rules = describe_entry_rules(measure, margin=prize.min_gain, invited_entries=options.invited_entries)
     if prize != NOTHING:
         rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {measure.entry.licensed}"
     if options.gas:
         rules["fee"] = f"{options.token.format(fee)}: {describe_coverage(fee, options.gas)}"
     return Draft(
-        Artefacts(*files, parts.base, preprocessing, inputs, parts.attachments),
+        Artefacts.from_spec(
+            spec,
+            parts.baseline,
+            data=training.content,
+            base=parts.base,
+            leaderboard=inputs,
+            attachments=parts.attachments,
+        ),
         test_set,
         terms,
         measure,

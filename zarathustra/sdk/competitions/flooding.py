@@ -18,9 +18,8 @@ from zarathustra.core.types import Micro
 from zarathustra.drafting.tensors import GROUP
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import Array
-from zarathustra.formats.work import prepare_evaluator
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.metrics import MICRO
 from zarathustra.scoring.rows import RowScorer
@@ -69,24 +68,17 @@ class Sample:
 
 
 def estimate_luck(
-    architecture: bytes,
-    baseline: bytes,
-    evaluator: bytes,
-    test_set: bytes,
-    *,
-    base: bytes = b"",
-    rarity: float = DEVIATIONS,
+    spec: ProjectSpec, baseline: bytes, test_set: bytes, *, base: bytes = b"", rarity: float = DEVIATIONS
 ) -> Micro:
     """Estimate the gain that the luckiest of 10,000 variations of the baseline stays below, 19 times in 20.
 
     It is rounded up to two digits, so that it can be published without revealing a label. Raises Invalid if the
     baseline cannot be scored on the test set. With a `rarity` of MEDIAN_DEVIATIONS, it is the median of that gain.
     """
-    declared = parse_any_architecture(architecture)
-    loaded = prepare_evaluator(declared, evaluator, test_set, BLOCKS)
+    loaded = spec.load_evaluator(test_set, BLOCKS)
     if loaded.data is None:
         raise ValueError("only a competition has a test set")
-    scorer, (model, tensors) = RowScorer.of(*loaded.goals), read_model(declared, baseline, base)
+    scorer, (model, tensors) = RowScorer.of(*loaded.goals), read_model(spec.architecture, baseline, base)
     (given,), rows = model.inputs, loaded.data.rows
     if scorer.metric.is_language_model:  # a likelihood gains at most z²/2 nats in total, whatever the noise
         return _round_up(scorer.unit * rarity**2 / 2 / (rows * prod(given.shape)))

@@ -16,9 +16,7 @@ from zarathustra.drafting.labels import Encoded, attach_labels
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import describe_split
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
-from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.open_architecture import is_open_architecture
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
@@ -26,6 +24,7 @@ from zarathustra.formats.preprocessing import (
     apply_preprocessing,
     match_categories,
 )
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.holdout import OUT_OF_RANGE
@@ -129,8 +128,8 @@ def describe_test_set(
 ) -> str:
     """Return the paragraph of a competition's description that tells entrants how to validate and what to beat."""
     text = f"{TEST_SET_IS} {describe_split(options)}."
-    if is_open_architecture(architecture):  # the chain shows the score on training rows, which trees fit too well
-        measure = describe_evaluator(encode_document(evaluator), architecture=architecture)
-        score = measure.format_score(mean_score(validation.runs[validation.baseline]))
+    spec = ProjectSpec(architecture=architecture, evaluator=encode_document(evaluator), preprocessing=b"")
+    if spec.has_open_architecture:  # the chain shows the score on training rows, which trees fit too well
+        score = spec.measure.format_score(mean_score(validation.runs[validation.baseline]))
         text += f" The baseline's validation score is {score}."
     return clean_text(text)

@@ -18,9 +18,7 @@ from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.model_file import measure_work
-from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.sdk.accounts.gasless import authorize_withdrawal
 from zarathustra.sdk.competitions.commitments import get_commitments
@@ -30,6 +28,7 @@ from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoic
 from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import choose_error, sign_in
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -158,9 +157,7 @@ class Leaver:
 
 async def _fetch_work(reader: Reader, project_id: ProjectId, model: bytes) -> int:
     """Return a model's work per sample, which a relayer cannot measure before the release."""
-    cid = (await reader.market.fetch_project(project_id)).params.architecture_cid
-    architecture = await reader.artefacts.fetch(cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    return measure_work(parse_any_architecture(architecture), model)
+    return measure_work((await fetch_spec(reader, project_id, "architecture")).architecture, model)
 
 
 async def fetch_release_key(reader: Reader, project_id: ProjectId) -> bytes | None:

@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.drafting.options import Options
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT, OPEN_FORMATS
-from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain
+from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain  # noqa: TID251
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_open_formats
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format

@@ -42,7 +42,6 @@ from zarathustra.formats.preprocessing import (
     match_categories,
     parse_preprocessing,
 )
-from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document, parse_object
 from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.registry import get_kind
@@ -70,7 +69,7 @@ from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects import folder as files
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.templates.ceilings import upgrade_ops
 from zarathustra.sdk.templates.folders import upgrade_engine
@@ -103,13 +102,8 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     if not competition.phase.is_over:
         raise Invalid(Reason.WRONG_PHASE, f"competition {project_id} is not over yet, so its winner is not known")
     test_set = await fetch_test_set(reader, project_id)
-    found = await fetch_files(reader, project_id)
-    names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
-    architecture, champion, evaluator, metadata, data, base = (found.get(name, b"") for name in names)
-    preprocessing = found.get(files.PREPROCESSING, b"")
-    attached = {name: found[name] for name in ProjectSpec(preprocessing=preprocessing).attachments}
-    data = await append_leaderboard_rows(reader, project_id, data)
-    artefacts = Artefacts(architecture, champion, evaluator, metadata, data, base, preprocessing, attachments=attached)
+    artefacts = await fetch_artefacts(reader, project_id)
+    artefacts = replace(artefacts, data=await append_leaderboard_rows(reader, project_id, artefacts.data))
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
 
 

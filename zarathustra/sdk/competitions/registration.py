@@ -14,8 +14,6 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
-from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
@@ -33,6 +31,7 @@ from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoic
 from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.uploads import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
@@ -346,9 +345,9 @@ async def _validate_registration(reader: Reader, project_id: ProjectId, length: 
         error = Invalid(Reason.WRONG_PHASE, f"too late to register: {why}", deadline=format_date(competition.deadline))
         error.add_note("To restore an entry from another machine, you need the same account and the same file.")
         raise error
-    params = (await reader.market.fetch_project(project_id)).params
-    evaluator = await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-    if find_holdout(evaluator) is None or params.tolerance:
+    project = await reader.market.fetch_project(project_id)
+    params, spec = project.params, await fetch_spec(reader, project_id, "evaluator", project=project)
+    if not spec.is_competition or params.tolerance:
         raise Invalid(Reason.BAD_TERMS, "this project's scores are not exact, so a true claim could lose its bond")
     await require_operator_uploads(reader)
     if not competition.has_check:  # otherwise the whole turn is there for the upload

@@ -10,8 +10,8 @@ import numpy as np
 from zarathustra.core.promotion import MAX_LOSSES, ModelRun
 from zarathustra.core.types import Micro
 from zarathustra.formats.architecture import CPU
-from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator
-from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
+from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator  # noqa: TID251
+from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator  # noqa: TID251
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 

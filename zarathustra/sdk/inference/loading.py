@@ -13,7 +13,6 @@ from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.files.user_files import read_parameters, read_text
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import PredictionFiles, Supervised, TextPreprocessing, parse_preprocessing
 from zarathustra.formats.spec import ProjectSpec
@@ -22,9 +21,8 @@ from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.documents import read_document
-from zarathustra.sdk.projects.download import fetch_referenced_file
+from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_project_model
-from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 from zarathustra.telemetry.log import get_logger
 
 
@@ -49,11 +47,11 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
 async def _fetch_champion(reader: Reader, project_id: ProjectId) -> Predictor:
     project = await reader.market.fetch_project(project_id)
     parameters_cid = await reader.market.fetch_parameters_cid(project_id, project.champion_index)
-    document = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)
     parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
-    preprocessing = await fetch_preprocessing(reader, project_id)
+    document, preprocessing = spec.get_file("architecture"), spec.get_file("preprocessing")
     return Predictor(
-        *read_model(parse_any_architecture(document), parameters, await fetch_referenced_file(reader, document)),
+        *read_model(spec.architecture, parameters, await fetch_referenced_file(reader, document)),
         _parse_model_preprocessing(preprocessing) if preprocessing else None,
         await _fetch_description(reader, project_id, project.champion_index),
     )

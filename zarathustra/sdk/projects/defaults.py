@@ -6,7 +6,7 @@ from typing import Final
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.formatting.amounts import WEI_PER_ETHER
 from zarathustra.core.types import Wei
-from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture  # noqa: TID251
 from zarathustra.formats.work import Effort, compute_work
 
 MIN_ATTEMPT_BLOCKS: Final = 30

@@ -2,17 +2,26 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from functools import cached_property
-from typing import Any, Self
+from typing import Any, Self, get_args
 
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
-from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.spec import ProjectSpec, SpecFile
+
+
+class _SpecCache:
+    """A slot for a cached spec, so that `vars`, `copy` and `pickle` see only the fields of `Artefacts`."""
+
+    __slots__ = ("_spec",)
+    _spec: ProjectSpec
+
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self)
 
 
 @dataclass(frozen=True)
-class Artefacts:
+class Artefacts(_SpecCache):
     """The files that a project owner publishes, as bytes. `parameters` is the initial model.
 
     `data` is empty if the evaluator uses no data set, and `base` if the architecture has no frozen base model.
@@ -36,18 +45,15 @@ class Artefacts:
         """Add a model and other large files to a spec. A file that it lacks is empty here, and stays unknown to it."""
         fields: dict[str, Any] = {"metadata": b"", **spec.files, **others}
         artefacts = cls(parameters=parameters, **fields)
-        vars(artefacts)["spec"] = spec
+        object.__setattr__(artefacts, "_spec", spec)
         return artefacts
 
-    @cached_property
+    @property
     def spec(self) -> ProjectSpec:
         """The project's kind and its parsed files."""
-        return ProjectSpec(
-            architecture=self.architecture,
-            evaluator=self.evaluator,
-            preprocessing=self.preprocessing,
-            metadata=self.metadata,
-        )
+        if not hasattr(self, "_spec"):
+            object.__setattr__(self, "_spec", ProjectSpec(**{name: getattr(self, name) for name in get_args(SpecFile)}))
+        return self._spec
 
 
 class GuessedToken(Token):

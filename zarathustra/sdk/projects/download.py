@@ -6,7 +6,7 @@ from typing import get_args
 
 from zarathustra.core.project import Project
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles

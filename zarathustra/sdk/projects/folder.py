@@ -159,9 +159,9 @@ def _list_leftovers(folder: Path) -> list[Path]:
     return [path for path in folder.iterdir() if pattern.fullmatch(path.name)] if folder.is_dir() else []
 
 
-def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+def build_data_files(spec: ProjectSpec, data: bytes) -> dict[str, bytes]:
     """Return the files that the kind of data adds to a project's folder, such as a table's training rows, by name."""
-    if data and preprocessing:
-        with suppress(Invalid):
-            return get_kind(parse_preprocessing(preprocessing)).build_starter_files(data)
+    with suppress(Invalid):
+        if data and spec.preprocessing:
+            return get_kind(spec.preprocessing).build_starter_files(data)
     return {}

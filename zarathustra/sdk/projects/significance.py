@@ -7,7 +7,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level, find_opt_in_format
 from zarathustra.sdk.projects.definition import Terms
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 from zarathustra.converters import describe_model, import_model
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Wei
-from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMATS, Input, parse_architecture
+from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMATS, Input
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.model_file import read_graph
@@ -16,7 +16,6 @@ from zarathustra.formats.open_architecture import (
     OpenArchitecture,
     Output,
     encode_open_architecture,
-    is_open_architecture,
     parse_any_architecture,
     parse_open_architecture,
 )
@@ -101,10 +100,10 @@ def import_for_generated_data(model: Any, architecture: bytes, formats: Collecti
 
     Raises Invalid if the model is unsupported or does not fit.
     """
-    if is_open_architecture(architecture):
-        return architecture, import_model(model, parse_open_architecture(architecture))
-    if architecture:
-        fixed = parse_architecture(architecture)
+    declared = parse_any_architecture(architecture) if architecture else None
+    if isinstance(declared, OpenArchitecture):
+        return architecture, import_model(model, declared)
+    if fixed := declared:
         inputs = [replace(one, num_values=fixed.count_rows(one.id)) if one.is_integer else one for one in fixed.inputs]
         outputs = list(map(Output, fixed.outputs, fixed.output_shapes))
     else:

@@ -15,12 +15,12 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import EXACT, FLOAT32, parse_architecture
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.evaluator import parse_evaluator  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import ONE, describe_evaluator
 from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.metrics import Task
-from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture  # noqa: TID251
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
 from zarathustra.kinds.scripts import write_owner_script
 from zarathustra.legacy.engine_choice import choose_engine
@@ -39,7 +39,7 @@ from zarathustra.sdk.projects.folder import (
     PREPROCESSING,
     PYTHON_EVALUATOR,
     TERMS,
-    build_table,
+    build_data_files,
     locate_leaderboard_labels,
     locate_test_set,
     require_empty,
@@ -194,7 +194,7 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
         SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator, artefacts.preprocessing),
     }
     if artefacts.spec.has_open_architecture:
-        files |= build_table(artefacts.data, artefacts.preprocessing)
+        files |= build_data_files(artefacts.spec, artefacts.data)
     return {name: content for name, content in files.items() if content}
 
 

@@ -21,10 +21,10 @@ from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata import Metadata
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
-from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.spec import DataKind, ProjectSpec
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.kinds.registry import find_guide
-from zarathustra.kinds.scripts import write_training
+from zarathustra.kinds.scripts import build_training_files
 from zarathustra.legacy.competitions.texts import describe_weaker_rules
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
@@ -34,7 +34,7 @@ from zarathustra.sdk.projects.folder import (
     DATA,
     EVALUATOR,
     PYTHON_EVALUATOR,
-    build_table,
+    build_data_files,
     require_empty,
     write_folder,
 )
@@ -63,7 +63,7 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     kit = await build_starter_kit(reader, project_id, spec, artefacts.data)
     if spec.has_python_evaluator:
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
-    if spec.prediction_files:
+    if spec.data_kind is DataKind.PREDICTIONS:
         contents.pop(DATA, None)  # its targets are dummies
     # This archive is not kept, so it goes first: a folder with only part of the data must not look complete.
     data = _unpack(contents.pop(DATA_ARCHIVE, b""), folder / DATA_FOLDER, ANY_PATH)
@@ -84,10 +84,9 @@ async def build_starter_kit(
 ) -> Mapping[str, bytes]:
     """Return the starter kit's files by name, or an empty mapping if the project's files are invalid."""
     project = await reader.market.fetch_stored_project(project_id)
-    preprocessing = spec.get_file("preprocessing")
     try:
         about, measure = spec.metadata, spec.measure
-        training = write_training(project_id, spec.get_file("architecture"), spec.get_file("evaluator"), preprocessing)
+        training = build_training_files(project_id, spec)
     except Invalid:
         return {}
     obstacle = (await fetch_offer(reader, project_id, project)).obstacle
@@ -112,7 +111,7 @@ async def build_starter_kit(
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
     elif warning := describe_engine_warning(spec):
         brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
-    return {**training, BRIEF: write_brief(brief), **build_table(data, preprocessing)}
+    return {**training, BRIEF: write_brief(brief), **build_data_files(spec, data)}
 
 
 def _build_brief(

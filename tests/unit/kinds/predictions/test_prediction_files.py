@@ -16,7 +16,7 @@ from zarathustra.drafting.options import Options, Secrets
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.formats.archives import list_archive
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.formats.preprocessing import DataLink, find_prediction_files
+from zarathustra.formats.preprocessing import DataLink
 from zarathustra.kinds.predictions import competition as prediction_files
 from zarathustra.kinds.predictions.data_folder import list_data_files
 from zarathustra.kinds.predictions.description import PROMISE
@@ -329,7 +329,7 @@ def test_written_folder_loads_with_its_files_but_has_no_model_to_predict_with(tm
     draft = init_competition(tmp_path / "churn", write_data(tmp_path), options)
     artefacts = load_project(tmp_path / "churn").artefacts
     assert artefacts.attachments == draft.artefacts.attachments
-    assert find_prediction_files(artefacts.preprocessing).links == (link,)
+    assert artefacts.spec.prediction_files.links == (link,)
     with pytest.raises(Invalid, match="no model for new data"):
         load_predictor(tmp_path / "churn")
     (tmp_path / "churn" / "sample_submission.csv").write_text("id,churn\n")

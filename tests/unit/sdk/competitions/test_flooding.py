@@ -53,7 +53,7 @@ def test_repeated_rows_of_a_group_do_not_reduce_luck(name):
 
 def test_sample_of_a_large_test_set_gives_about_the_same_estimate(tmp_path, monkeypatch):
     draft = build(tmp_path, make_solution(8_000), metric="log-loss")
-    files = draft.artefacts.architecture, draft.artefacts.parameters, draft.artefacts.evaluator, draft.test_set
+    files = draft.artefacts.spec, draft.artefacts.parameters, draft.test_set
     whole = estimate_luck(*files)
     monkeypatch.setattr(flooding, "MAX_ROWS", 2_000)
     assert whole in (1_200, 1_300)  # z² / 2 / rows, with two digits
@@ -69,5 +69,5 @@ def test_luck_is_estimated_with_weights_groups_and_several_outputs(tmp_path, met
     labels = {f"y{number}": random.integers(0, values, 500) for number in range(targets)}
     solution = make_solution(500, w=random.integers(0, 3, 500), shop=random.integers(0, 99, 500), **labels)
     draft = build(tmp_path, solution, metric=metric, weight="w", group="shop")
-    files = draft.artefacts.architecture, draft.artefacts.parameters, draft.artefacts.evaluator, draft.test_set
+    files = draft.artefacts.spec, draft.artefacts.parameters, draft.test_set
     assert 1_000 < estimate_luck(*files) < get_metric(metric).best_score - draft.estimates[0].score

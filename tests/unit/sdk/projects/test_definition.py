@@ -1,5 +1,6 @@
 """Tests that a project's artefacts carry one spec, which all checks share."""
 
+import pickle
 import sys
 from collections import Counter
 from dataclasses import replace
@@ -44,6 +45,12 @@ def test_file_that_a_spec_lacks_stays_unknown_to_its_artefacts() -> None:
     artefacts = Artefacts.from_spec(ProjectSpec(architecture=SQUARE, evaluator=evaluator()), b"")
     with pytest.raises(RuntimeError, match="preprocessing"):
         _ = artefacts.spec.data_kind
+
+
+def test_cached_spec_is_not_part_of_the_artefacts_state() -> None:
+    artefacts = Artefacts(SQUARE, b"", evaluator(), b"")
+    assert artefacts.spec.evaluator is artefacts.spec.evaluator
+    assert Artefacts(**vars(artefacts)) == pickle.loads(pickle.dumps(artefacts)) == artefacts  # noqa: S301
 
 
 def test_artefacts_with_a_replaced_file_have_their_own_spec() -> None:

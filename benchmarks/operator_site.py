@@ -29,7 +29,7 @@ from devnet.running.progress import Progress
 from zarathustra.chain.calls import fetch_head
 from zarathustra.operator.chain_state.head import AWAKE_SECONDS, QUIET_BLOCKS
 from zarathustra.runtime.settings import PREFIX
-from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -33,11 +33,11 @@ if TYPE_CHECKING:
     from zarathustra.sdk.api.authoring import check_project, create_competition
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
-    from zarathustra.sdk.competitions.drafts import Draft, Estimate
-    from zarathustra.sdk.competitions.entry_lists import EntryList
-    from zarathustra.sdk.competitions.invitations import Invitation
+    from zarathustra.sdk.competitions.creating.drafts import Draft, Estimate
+    from zarathustra.sdk.competitions.entrant.entry_lists import EntryList
+    from zarathustra.sdk.competitions.entrant.positions import Position
+    from zarathustra.sdk.competitions.host.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
-    from zarathustra.sdk.competitions.positions import Position
     from zarathustra.sdk.evaluation.dry_runs import Trial
     from zarathustra.sdk.inference.loading import load_predictor
     from zarathustra.sdk.inference.predictor import Predictions, Predictor
@@ -91,18 +91,18 @@ __all__ = [
 _MODULES: Final = {
     "CheckReport": "zarathustra.sdk.publishing.check_report",
     "Competition": "zarathustra.core.competition",
-    "Draft": "zarathustra.sdk.competitions.drafts",
-    "EntryList": "zarathustra.sdk.competitions.entry_lists",
-    "Estimate": "zarathustra.sdk.competitions.drafts",
+    "Draft": "zarathustra.sdk.competitions.creating.drafts",
+    "EntryList": "zarathustra.sdk.competitions.entrant.entry_lists",
+    "Estimate": "zarathustra.sdk.competitions.creating.drafts",
     "Invalid": "zarathustra.core.errors",
-    "Invitation": "zarathustra.sdk.competitions.invitations",
+    "Invitation": "zarathustra.sdk.competitions.host.invitations",
     "Leaderboards": "zarathustra.sdk.competitions.leaderboards",
     "ListedEntry": "zarathustra.relaying.history",
     "Measure": "zarathustra.formats.measures",
     "OpenFolder": "zarathustra.sdk.training.open_folder",
     "Outcome": "zarathustra.core.outcomes",
     "Phase": "zarathustra.core.competition",
-    "Position": "zarathustra.sdk.competitions.positions",
+    "Position": "zarathustra.sdk.competitions.entrant.positions",
     "Predictions": "zarathustra.sdk.inference.predictor",
     "Predictor": "zarathustra.sdk.inference.predictor",
     "Progress": "zarathustra.sdk.submissions.progress",

@@ -39,9 +39,9 @@ from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, RawPreprocessing
 from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.scoring.rows import RowScorer
-from zarathustra.sdk.competitions.creation import build_row_parts
-from zarathustra.sdk.competitions.drafts import Draft, build_draft
-from zarathustra.sdk.competitions.hidden_rows import encode_rows
+from zarathustra.sdk.competitions.creating.creation import build_row_parts
+from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
+from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
 from zarathustra.sdk.projects.guarantees import GuaranteedPrize
 
 FLIGHT: Final = ["month", "day", "sched_dep_time", "sched_arr_time", "carrier", "origin", "dest", "distance"]

@@ -43,9 +43,9 @@ from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_pre
 from zarathustra.kinds.table.files import build_frame
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound
-from zarathustra.sdk.competitions.creation import Encoded, build_competition
-from zarathustra.sdk.competitions.drafts import Draft
-from zarathustra.sdk.competitions.hidden_rows import encode_rows
+from zarathustra.sdk.competitions.creating.creation import Encoded, build_competition
+from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.projects.guarantees import compute_loss
 from zarathustra.sdk.projects.prizes import MAX_REWARD, choose_prize

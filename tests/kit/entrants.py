@@ -8,8 +8,8 @@ from typing import Any, TypeVar
 
 from tests.kit.chain.competition import ENTRANTS, Contest
 from tests.kit.relayer import RunningRelayer
-from zarathustra.sdk.competitions.entering import Entrant, Position
-from zarathustra.sdk.competitions.registration import EntryOptions, Registered, choose_payer, enter_competition
+from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, choose_payer, enter_competition
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.signing.account_secret import derive_salt

@@ -7,8 +7,8 @@ import pandas as pd
 
 from zarathustra.drafting.options import Options
 from zarathustra.kinds.predictions.entries import Template, load_template
-from zarathustra.sdk.competitions.creation import build_competition
-from zarathustra.sdk.competitions.drafts import Draft
+from zarathustra.sdk.competitions.creating.creation import build_competition
+from zarathustra.sdk.competitions.creating.drafts import Draft
 
 DEADLINE = 4_000_000_000
 

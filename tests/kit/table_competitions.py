@@ -10,7 +10,7 @@ import pandas as pd
 from onnxruntime import InferenceSession
 
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.competitions.creation import Draft, Options, init_competition
+from zarathustra.sdk.competitions.creating.creation import Draft, Options, init_competition
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
 

@@ -242,31 +242,47 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.kinds.table.sklearn_models.predict_outputs": (
         "zarathustra.drafting.baselines.network_training.predict_outputs"
     ),
-    "zarathustra.sdk.competitions.baseline.find_scale": "zarathustra.drafting.baselines.problem.find_scale",
-    "zarathustra.sdk.competitions.creation.MANY_DUPLICATES": "zarathustra.sdk.competitions.hidden_rows.MANY_DUPLICATES",
-    "zarathustra.sdk.competitions.creation.RARE_ROWS": "zarathustra.sdk.competitions.hidden_rows.RARE_ROWS",
-    "zarathustra.sdk.competitions.creation.TEST_SET_IS": "zarathustra.sdk.competitions.hidden_rows.TEST_SET_IS",
-    "zarathustra.sdk.competitions.creation.count_duplicates": (
-        "zarathustra.sdk.competitions.hidden_rows.count_duplicates"
+    "zarathustra.sdk.competitions.creating.baseline.find_scale": "zarathustra.drafting.baselines.problem.find_scale",
+    "zarathustra.sdk.competitions.creating.creation.MANY_DUPLICATES": (
+        "zarathustra.sdk.competitions.creating.hidden_rows.MANY_DUPLICATES"
     ),
-    "zarathustra.sdk.competitions.creation.find_keys": "zarathustra.drafting.splitting.find_keys",
-    "zarathustra.sdk.competitions.creation.split_rows": "zarathustra.drafting.splitting.split_rows",
-    "zarathustra.sdk.competitions.drafts.BASELINES": "zarathustra.drafting.options.BASELINES",
-    "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.drafting.baselines.validation.CONSTANT",
-    "zarathustra.sdk.competitions.drafts.DataFile": "zarathustra.datasets.data_file.DataFile",
-    "zarathustra.sdk.competitions.drafts.METRICS": "zarathustra.drafting.options.METRICS",
-    "zarathustra.sdk.competitions.drafts.Options": "zarathustra.drafting.options.Options",
-    "zarathustra.sdk.competitions.drafts.Parts": "zarathustra.drafting.parts.Parts",
-    "zarathustra.sdk.competitions.drafts.Progress": "zarathustra.drafting.baselines.validation.Progress",
-    "zarathustra.sdk.competitions.drafts.PseudoValues": "zarathustra.drafting.baselines.validation.PseudoValues",
-    "zarathustra.sdk.competitions.drafts.Validation": "zarathustra.drafting.baselines.validation.Validation",
-    "zarathustra.sdk.competitions.drafts.count_scorable_rows": "zarathustra.drafting.parts.count_scorable_rows",
-    "zarathustra.sdk.competitions.drafts.describe_scoring": "zarathustra.drafting.parts.describe_scoring",
-    "zarathustra.sdk.competitions.drafts.score_outputs": "zarathustra.drafting.baselines.validation.score_outputs",
-    "zarathustra.sdk.competitions.entering.TEST_SETS": "zarathustra.sdk.competitions.local_models.TEST_SETS",
-    "zarathustra.sdk.competitions.hosting.keep_test_set": "zarathustra.sdk.competitions.hosting.save_test_set_copy",
-    "zarathustra.sdk.competitions.hosting.try_test_set": (
-        "zarathustra.sdk.competitions.hosting.validate_baseline_on_test_set"
+    "zarathustra.sdk.competitions.creating.creation.RARE_ROWS": (
+        "zarathustra.sdk.competitions.creating.hidden_rows.RARE_ROWS"
+    ),
+    "zarathustra.sdk.competitions.creating.creation.TEST_SET_IS": (
+        "zarathustra.sdk.competitions.creating.hidden_rows.TEST_SET_IS"
+    ),
+    "zarathustra.sdk.competitions.creating.creation.count_duplicates": (
+        "zarathustra.sdk.competitions.creating.hidden_rows.count_duplicates"
+    ),
+    "zarathustra.sdk.competitions.creating.creation.find_keys": "zarathustra.drafting.splitting.find_keys",
+    "zarathustra.sdk.competitions.creating.creation.split_rows": "zarathustra.drafting.splitting.split_rows",
+    "zarathustra.sdk.competitions.creating.drafts.BASELINES": "zarathustra.drafting.options.BASELINES",
+    "zarathustra.sdk.competitions.creating.drafts.CONSTANT": "zarathustra.drafting.baselines.validation.CONSTANT",
+    "zarathustra.sdk.competitions.creating.drafts.DataFile": "zarathustra.datasets.data_file.DataFile",
+    "zarathustra.sdk.competitions.creating.drafts.METRICS": "zarathustra.drafting.options.METRICS",
+    "zarathustra.sdk.competitions.creating.drafts.Options": "zarathustra.drafting.options.Options",
+    "zarathustra.sdk.competitions.creating.drafts.Parts": "zarathustra.drafting.parts.Parts",
+    "zarathustra.sdk.competitions.creating.drafts.Progress": "zarathustra.drafting.baselines.validation.Progress",
+    "zarathustra.sdk.competitions.creating.drafts.PseudoValues": (
+        "zarathustra.drafting.baselines.validation.PseudoValues"
+    ),
+    "zarathustra.sdk.competitions.creating.drafts.Validation": "zarathustra.drafting.baselines.validation.Validation",
+    "zarathustra.sdk.competitions.creating.drafts.count_scorable_rows": (
+        "zarathustra.drafting.parts.count_scorable_rows"
+    ),
+    "zarathustra.sdk.competitions.creating.drafts.describe_scoring": "zarathustra.drafting.parts.describe_scoring",
+    "zarathustra.sdk.competitions.creating.drafts.score_outputs": (
+        "zarathustra.drafting.baselines.validation.score_outputs"
+    ),
+    "zarathustra.sdk.competitions.entrant.entering.TEST_SETS": (
+        "zarathustra.sdk.competitions.entrant.local_models.TEST_SETS"
+    ),
+    "zarathustra.sdk.competitions.host.hosting.keep_test_set": (
+        "zarathustra.sdk.competitions.host.hosting.save_test_set_copy"
+    ),
+    "zarathustra.sdk.competitions.host.hosting.try_test_set": (
+        "zarathustra.sdk.competitions.host.hosting.validate_baseline_on_test_set"
     ),
     "zarathustra.sdk.competitions.test_set_copies.KeptTestSets": (
         "zarathustra.sdk.competitions.test_set_copies.LocalTestSetStore"

@@ -1,5 +1,5 @@
 // Leaves an entry encrypted with two relayers, so that its author need not come back, as
-// zarathustra/sdk/competitions/leaving.py does.
+// zarathustra/sdk/competitions/entrant/leaving.py does.
 import { sha256 } from "viem";
 
 import { explain } from "./chain.js";

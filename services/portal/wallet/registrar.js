@@ -1,4 +1,4 @@
-// Registers an entry for free, as zarathustra/sdk/competitions/registrar.py does. Only the chain confirms a registration.
+// Registers an entry for free, as zarathustra/sdk/competitions/entrant/registrar.py does. Only the chain confirms a registration.
 import { zeroAddress } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 

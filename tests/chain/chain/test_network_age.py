@@ -56,7 +56,7 @@ from zarathustra.sdk.administration.calls import (
     execute_call,
     perform,
 )
-from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
+from zarathustra.sdk.competitions.entrant.entrant_warnings import find_missing_tickets
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.projects.listing import fetch_listing, list_projects
 from zarathustra.sdk.submissions.progress import fetch_progress, list_submissions

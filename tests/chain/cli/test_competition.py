@@ -23,8 +23,8 @@ from zarathustra import Zarathustra
 from zarathustra.core.competition import Phase, Stage
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.accounts.profiles import Profile
-from zarathustra.sdk.competitions.entering import register
-from zarathustra.sdk.competitions.hosting import save_test_set_copy
+from zarathustra.sdk.competitions.entrant.entering import register
+from zarathustra.sdk.competitions.host.hosting import save_test_set_copy
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, load_network, save_network
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -35,7 +35,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.cli.main import cli
 from zarathustra.core.competition import Phase
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.competitions.next_round import fetch_finished_round
+from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network

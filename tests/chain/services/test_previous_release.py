@@ -32,7 +32,7 @@ from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import OperatorId
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.competitions.positions import list_tickets
+from zarathustra.sdk.competitions.entrant.positions import list_tickets
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
@@ -58,7 +58,7 @@ RUN_MODULE = "runpy.run_module({!r}, run_name='__main__')"
 USE_SDK = """
 import asyncio, pathlib, pickle
 from zarathustra.gateways.project_uploads import ProjectUploads
-from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network
 from zarathustra.sdk.publishing.owner import publish_project

@@ -35,9 +35,9 @@ from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejecte
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.sdk.accounts.gasless import withdraw_to
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.competitions.entering import Entrant
-from zarathustra.sdk.competitions.hosting import release_test_set
-from zarathustra.sdk.competitions.registration import EntryOptions, enter_competition, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition, register
+from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time

@@ -15,7 +15,7 @@ from onnxruntime import InferenceSession
 from zarathustra.cli.errors import describe_error
 from zarathustra.cli.owner.project import project
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.creation import Options, init_competition
+from zarathustra.sdk.competitions.creating.creation import Options, init_competition
 
 NEW_ROWS = "area,size\nNORTH,100\nsouth,100\nmoon,50\n"
 

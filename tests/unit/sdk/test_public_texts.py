@@ -3,7 +3,7 @@
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.registration import EntryOptions
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions
 from zarathustra.sdk.competitions.write_ups import attach_write_up
 from zarathustra.sdk.publishing.announcements import post_announcement
 from zarathustra.signing.account_secret import format_secret

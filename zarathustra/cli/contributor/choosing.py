@@ -9,7 +9,7 @@ from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.choosing import choose_entries
+from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.tickets import TicketFolder
 

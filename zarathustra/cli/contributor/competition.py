@@ -14,10 +14,10 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.entering import Entrant, Position
+from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, enter_competition
 from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.competitions.prizes import PrizeTerms, fetch_prize_terms
-from zarathustra.sdk.competitions.registration import EntryOptions, Registered, enter_competition
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -37,9 +37,9 @@ from zarathustra.core.project import Project, SubmissionStatus
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.measures import Measure
-from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
+from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
+from zarathustra.sdk.competitions.entrant.registration import describe_entry_cost
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.competitions.registration import describe_entry_cost
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import describe_progress

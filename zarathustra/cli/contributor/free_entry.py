@@ -23,9 +23,9 @@ from zarathustra.cli.running import act, read
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.responses import Subscribed
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.competitions.delivery import deliver_code
-from zarathustra.sdk.competitions.registration import EntryOptions, offers_free_entry
-from zarathustra.sdk.competitions.relay import Relay
+from zarathustra.sdk.competitions.entrant.delivery import deliver_code
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, offers_free_entry
+from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -31,10 +31,10 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure
 from zarathustra.relaying.history import ListedEntry
-from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
-from zarathustra.sdk.competitions.entry_lists import EntryList, fetch_entered_projects, fetch_entry_list
-from zarathustra.sdk.competitions.leaving import fetch_relayed_position
-from zarathustra.sdk.competitions.positions import Position
+from zarathustra.sdk.competitions.entrant.entrant_warnings import find_missing_tickets
+from zarathustra.sdk.competitions.entrant.entry_lists import EntryList, fetch_entered_projects, fetch_entry_list
+from zarathustra.sdk.competitions.entrant.leaving import fetch_relayed_position
+from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry

@@ -6,7 +6,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.cli.context import ADDRESS, ID, Account, echo_command_result, signing_options
 from zarathustra.cli.running import act
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.sdk.competitions.refunds import refund_bonds
+from zarathustra.sdk.competitions.entrant.refunds import refund_bonds
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 

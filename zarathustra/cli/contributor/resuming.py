@@ -20,9 +20,9 @@ from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
-from zarathustra.sdk.competitions.positions import fetch_registration
-from zarathustra.sdk.competitions.registration import choose_payer
+from zarathustra.sdk.competitions.entrant.entrant_warnings import find_missing_tickets
+from zarathustra.sdk.competitions.entrant.positions import fetch_registration
+from zarathustra.sdk.competitions.entrant.registration import choose_payer
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.scoring import fetch_measure, is_in_competition

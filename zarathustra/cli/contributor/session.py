@@ -18,7 +18,7 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.sdk.accounts.profiles import find_folder
-from zarathustra.sdk.competitions.positions import Position, fetch_position
+from zarathustra.sdk.competitions.entrant.positions import Position, fetch_position
 from zarathustra.sdk.network.client import Client, open_client, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition

@@ -43,7 +43,7 @@ from zarathustra.cli.errors import find_status
 from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.registration import EntryOptions
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition

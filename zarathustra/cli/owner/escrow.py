@@ -15,7 +15,7 @@ from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.sdk.competitions.closing import close_project
+from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network

@@ -34,9 +34,8 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.kinds.predictions.kind import PredictionKind
 from zarathustra.kinds.registry import KINDS
-from zarathustra.sdk.competitions.deadlines import parse_deadline
-from zarathustra.sdk.competitions.drafts import NOTHING, Draft
-from zarathustra.sdk.competitions.network_defaults import (
+from zarathustra.sdk.competitions.creating.drafts import NOTHING, Draft
+from zarathustra.sdk.competitions.creating.network_defaults import (
     adapt_options,
     check_architecture_support,
     check_draft_support,
@@ -45,6 +44,7 @@ from zarathustra.sdk.competitions.network_defaults import (
     list_formats,
     measure_block_seconds,
 )
+from zarathustra.sdk.competitions.deadlines import parse_deadline
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_leaderboard_labels, locate_test_set, require_empty
 from zarathustra.sdk.projects.guarantees import GuaranteedPrize
@@ -316,8 +316,8 @@ def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_jso
 def _init_competition(
     folder: Path, data: Path, given: Mapping[str, Any], *, network: Network | None, as_json: bool
 ) -> None:
-    from zarathustra.sdk.competitions.creation import init_competition
-    from zarathustra.sdk.competitions.next_round import fetch_finished_round, init_next_round
+    from zarathustra.sdk.competitions.creating.creation import init_competition
+    from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round, init_next_round
 
     settings = {"holdout": 1.0, **given}
     after, _ = settings.pop("after", None), settings.pop("predictions", None)

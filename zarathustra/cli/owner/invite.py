@@ -12,7 +12,7 @@ from zarathustra.cli.context import FILE, ID, Account, echo_json, signing_option
 from zarathustra.cli.running import act
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_text
-from zarathustra.sdk.competitions import invitations
+from zarathustra.sdk.competitions.host import invitations
 from zarathustra.sdk.network.config import Network
 
 MAX_NAMES_BYTES: Final = 2**20

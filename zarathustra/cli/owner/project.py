@@ -80,7 +80,7 @@ def project() -> None:
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project's description, terms, champion and latest submissions."""
-    from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
+    from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
     from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.projects.engines import fetch_engine_warning
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy

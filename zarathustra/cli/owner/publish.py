@@ -17,7 +17,7 @@ from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.closing import describe_cancel_period
+from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.fees import describe_coverage

@@ -14,7 +14,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_file
-from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.config import Network
 
 CHECKING: Final = (

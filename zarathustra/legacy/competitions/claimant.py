@@ -5,8 +5,8 @@ from contextlib import suppress
 from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.turn import Action, choose_action
-from zarathustra.sdk.competitions.claimant import Claimant, ClaimStep
-from zarathustra.sdk.competitions.positions import Position, require_ticket
+from zarathustra.sdk.competitions.entrant.claimant import Claimant, ClaimStep
+from zarathustra.sdk.competitions.entrant.positions import Position, require_ticket
 from zarathustra.sdk.submissions.contributor import uploading_model
 from zarathustra.sdk.submissions.retrying import build_warning
 from zarathustra.sdk.submissions.turns import fetch_turn

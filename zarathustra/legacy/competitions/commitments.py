@@ -8,8 +8,8 @@ from collections.abc import Collection
 from contextlib import suppress
 
 from zarathustra.core.errors import ZarathustraError
-from zarathustra.sdk.competitions.commitments import Commitments, Register, derive_ticket
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, fetch_views
+from zarathustra.sdk.competitions.entrant.commitments import Commitments, Register, derive_ticket
+from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, fetch_views
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket

@@ -15,9 +15,9 @@ from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.accounts.profiles import load_profile
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
+from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.sdk.competitions.creating.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
-from zarathustra.sdk.competitions.drafts import Draft
-from zarathustra.sdk.competitions.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.publishing.check_report import CheckReport
@@ -116,7 +116,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     """
     if find_spec("sklearn") is None:
         raise Invalid(Reason.BAD_SETTING, f"scikit-learn is not installed: {build_install_hint('data')}")
-    from zarathustra.sdk.competitions.creation import init_competition  # needs the extra `data`
+    from zarathustra.sdk.competitions.creating.creation import init_competition  # needs the extra `data`
 
     targets = [target] if isinstance(target, str) else list(target if target is not None else ())
     options = Options(

@@ -20,20 +20,25 @@ from zarathustra.files.user_files import read_file
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
-from zarathustra.sdk.competitions.choosing import choose_entries
-from zarathustra.sdk.competitions.closing import close_project
-from zarathustra.sdk.competitions.delivery import deliver_code
-from zarathustra.sdk.competitions.entering import Entrant, Position
-from zarathustra.sdk.competitions.entry_lists import EntryList, fetch_entry_list
-from zarathustra.sdk.competitions.hosting import release_test_set
-from zarathustra.sdk.competitions.invitations import Invitation, invite
+from zarathustra.sdk.competitions.entrant.choosing import choose_entries
+from zarathustra.sdk.competitions.entrant.delivery import deliver_code
+from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
+from zarathustra.sdk.competitions.entrant.entry_lists import EntryList, fetch_entry_list
+from zarathustra.sdk.competitions.entrant.positions import add_units
+from zarathustra.sdk.competitions.entrant.refunds import refund_bonds
+from zarathustra.sdk.competitions.entrant.registration import (
+    EntryOptions,
+    choose_payer,
+    enter_competition,
+    offers_free_entry,
+)
+from zarathustra.sdk.competitions.entrant.relay import Relay
+from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.competitions.host.hosting import release_test_set
+from zarathustra.sdk.competitions.host.invitations import Invitation, invite
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
-from zarathustra.sdk.competitions.positions import add_units
-from zarathustra.sdk.competitions.refunds import refund_bonds
-from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
-from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_up
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client

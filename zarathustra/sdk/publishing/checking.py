@@ -9,7 +9,7 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
-from zarathustra.sdk.competitions.hosting import validate_competition
+from zarathustra.sdk.competitions.host.hosting import validate_competition
 from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
 from zarathustra.sdk.evaluation.preflight import (
     CANNOT_SCORE,

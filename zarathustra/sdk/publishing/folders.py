@@ -22,7 +22,7 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import build_public_split
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
-from zarathustra.sdk.competitions.hosting import (
+from zarathustra.sdk.competitions.host.hosting import (
     is_competition,
     save_test_set_copy,
     validate_competition,

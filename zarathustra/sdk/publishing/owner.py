@@ -30,7 +30,7 @@ from zarathustra.formats.versions import find_level, find_opt_in_format
 from zarathustra.legacy.exact_engine.rounding import describe_small_columns, validate_no_leak
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
-from zarathustra.sdk.competitions.hosting import (
+from zarathustra.sdk.competitions.host.hosting import (
     get_newest_holdout,
     is_competition,
     open_competition,

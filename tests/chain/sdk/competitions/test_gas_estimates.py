@@ -6,7 +6,7 @@ from dataclasses import replace
 from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, prepare_contest
 from tests.kit.chain.market import Verdict
 from zarathustra.chain.tokens import TokenContract
-from zarathustra.sdk.competitions.entrant_warnings import CLAIM_GAS, TURN_GAS
+from zarathustra.sdk.competitions.entrant.entrant_warnings import CLAIM_GAS, TURN_GAS
 from zarathustra.sdk.projects.quotes import COMPETITION_GAS, PUBLISH_GAS
 from zarathustra.sdk.publishing.owner import publish_project
 

@@ -25,8 +25,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.legacy.upload_service import client as upload_service
 from zarathustra.runtime.http import serve_http
-from zarathustra.sdk.competitions.closing import close_project
-from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.listing import fetch_listing
 from zarathustra.sdk.publishing.owner import change_metadata, top_up

@@ -28,12 +28,12 @@ from zarathustra.formats.release_key import find_private_key
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import Entry, EntryState
 from zarathustra.sdk.accounts.gasless import withdraw_to
-from zarathustra.sdk.competitions import registrar
-from zarathustra.sdk.competitions.entry_lists import fetch_entry_list
+from zarathustra.sdk.competitions.entrant import registrar
+from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
+from zarathustra.sdk.competitions.entrant.leaving import fetch_relayed_position
+from zarathustra.sdk.competitions.entrant.refunds import refund_bonds
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
-from zarathustra.sdk.competitions.leaving import fetch_relayed_position
-from zarathustra.sdk.competitions.refunds import refund_bonds
-from zarathustra.sdk.competitions.registration import EntryOptions
 from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -16,8 +16,8 @@ from tests.kit.waiting import until
 from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.relaying.responses import Baseline
-from zarathustra.sdk.competitions import entering, registrar, relay
-from zarathustra.sdk.competitions.entry_lists import fetch_entered_projects, fetch_entry_list
+from zarathustra.sdk.competitions.entrant import entering, registrar, relay
+from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entered_projects, fetch_entry_list
 from zarathustra.sdk.competitions.late_scores import fetch_late_place
 from zarathustra.sdk.competitions.leaderboard_rows import start_leaderboard
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards, verify_leaderboard

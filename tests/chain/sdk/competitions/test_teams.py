@@ -13,11 +13,11 @@ from tests.kit.relayer import add_release_key, release_with_real_check, run_rela
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions import registrar
-from zarathustra.sdk.competitions.choosing import choose_entries
-from zarathustra.sdk.competitions.invitations import invite
-from zarathustra.sdk.competitions.leaving import Leaver
-from zarathustra.sdk.competitions.registrar import Registrar
+from zarathustra.sdk.competitions.entrant import registrar
+from zarathustra.sdk.competitions.entrant.choosing import choose_entries
+from zarathustra.sdk.competitions.entrant.leaving import Leaver
+from zarathustra.sdk.competitions.entrant.registrar import Registrar
+from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.signing.ecdsa import sign_digest
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -40,7 +40,7 @@ from zarathustra.core.competition import Stage
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.accounts.payments import prepare_payment
-from zarathustra.sdk.competitions.entering import Entrant
+from zarathustra.sdk.competitions.entrant.entering import Entrant
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network

@@ -13,7 +13,7 @@ from tests.kit.chain.competition import PRIZE_TERMS
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
 from tests.kit.portal.uploads import open_upload_scene
 from tests.kit.prediction_files import build, make_solution
-from zarathustra.sdk.competitions.invitations import invite
+from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.signing.account_secret import parse_secret
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 

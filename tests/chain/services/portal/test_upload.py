@@ -23,7 +23,7 @@ from zarathustra.core import digests
 from zarathustra.core.types import Address
 from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.relaying.responses import EntryState
-from zarathustra.sdk.competitions.invitations import invite
+from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.signing.account_secret import derive_salt, parse_secret
 from zarathustra.signing.ecdsa import compute_address, sign_digest

@@ -29,8 +29,8 @@ from zarathustra.formats.open_architecture import Output, is_open_architecture, 
 from zarathustra.formats.preprocessing import ImagePreprocessing, Target
 from zarathustra.kinds import originals
 from zarathustra.kinds.images.files import ORIENTATION, PhotoSize, load_images
-from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
-from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition, write_draft
+from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 

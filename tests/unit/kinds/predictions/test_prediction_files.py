@@ -21,7 +21,7 @@ from zarathustra.kinds.predictions import competition as prediction_files
 from zarathustra.kinds.predictions.data_folder import list_data_files
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.predictions.entries import convert_predictions
-from zarathustra.sdk.competitions.creation import init_competition
+from zarathustra.sdk.competitions.creating.creation import init_competition
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.publishing.folders import load_project

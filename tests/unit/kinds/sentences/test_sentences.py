@@ -31,8 +31,8 @@ from zarathustra.formats.preprocessing import Target, encode_preprocessing, pars
 from zarathustra.kinds.loading import load_table
 from zarathustra.kinds.sentences.fitting import fit_sentences
 from zarathustra.kinds.sentences.recognition import select_sentences
-from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
-from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition, write_draft
+from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 

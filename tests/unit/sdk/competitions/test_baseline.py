@@ -17,7 +17,7 @@ from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
 from zarathustra.kinds.table import baseline as table_candidates
-from zarathustra.sdk.competitions.baseline import train_baseline
+from zarathustra.sdk.competitions.creating.baseline import train_baseline
 from zarathustra.sdk.evaluation.preflight import run_competition_preflight
 from zarathustra.sdk.publishing.folders import load_project
 

@@ -22,8 +22,8 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import list_features, parse_preprocessing
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
-from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition
+from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.evaluation.holdout import score_test_set, validate_test_set
 from zarathustra.sdk.projects.folder import UNFINISHED, load_artefacts, locate_test_set
 from zarathustra.sdk.publishing.owner import check_artefacts

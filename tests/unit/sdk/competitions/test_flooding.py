@@ -8,8 +8,8 @@ import pytest
 from tests.kit.prediction_files import build, make_solution
 from zarathustra.formats.metrics import METRICS, get_metric
 from zarathustra.scoring.rows import RowScorer
-from zarathustra.sdk.competitions import flooding
-from zarathustra.sdk.competitions.flooding import DEVIATIONS, Sample, compute_luck, estimate_luck
+from zarathustra.sdk.competitions.creating import flooding
+from zarathustra.sdk.competitions.creating.flooding import DEVIATIONS, Sample, compute_luck, estimate_luck
 
 
 def make_sample(name, rows=600):

@@ -27,9 +27,9 @@ from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.kinds.export import export_network
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
-from zarathustra.sdk.competitions.network_defaults import check_architecture_support
-from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition
+from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
+from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.evaluation.preflight import run_competition_preflight
 from zarathustra.sdk.evaluation.probes import build_invalid_probes, build_probes

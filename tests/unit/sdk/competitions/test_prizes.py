@@ -17,8 +17,8 @@ from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER
 from zarathustra.core.gas_costs import GasQuote
 from zarathustra.formats.evaluators.holdout import has_plain_gain
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
-from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition
+from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee
 from zarathustra.sdk.projects.guarantees import derive_prize
 from zarathustra.sdk.projects.quotes import compute_reward

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Sequence
 
 from tests.kit.simulated_time import simulate
-from zarathustra.sdk.competitions.relayer_views import collect_holders
+from zarathustra.sdk.competitions.entrant.relayer_views import collect_holders
 
 
 def test_relayer_that_drags_out_an_upload_goes_last_and_can_still_finish() -> None:

@@ -16,9 +16,9 @@ from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.competitions.creation import Options, build_competition, init_competition
+from zarathustra.sdk.competitions.creating.creation import Options, build_competition, init_competition
+from zarathustra.sdk.competitions.creating.split_seed import choose_seed
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
-from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import NO_RELEASE_KEY, load_project
 

@@ -22,9 +22,9 @@ from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.predictions.competition import build_prediction_parts
 from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.text.competition import build_text_parts
-from zarathustra.sdk.competitions.baseline import train_baseline, validate_own_model
-from zarathustra.sdk.competitions.drafts import Draft, build_draft
-from zarathustra.sdk.competitions.hidden_rows import (
+from zarathustra.sdk.competitions.creating.baseline import train_baseline, validate_own_model
+from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
+from zarathustra.sdk.competitions.creating.hidden_rows import (
     build_problem,
     check_test_set,
     describe_rows,
@@ -32,7 +32,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
     encode_leaderboard,
     encode_rows,
 )
-from zarathustra.sdk.competitions.layout import lay_out_within_limits
+from zarathustra.sdk.competitions.creating.layout import lay_out_within_limits
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import require_empty

@@ -14,9 +14,9 @@ from zarathustra.formats.metadata import RELEASE_KEY
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.host.releasing import Release
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
 from zarathustra.sdk.competitions.network_rules import count_open_blocks, get_newest_release
-from zarathustra.sdk.competitions.releasing import Release
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader

@@ -40,7 +40,7 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.kinds.fitting import fit_features
 from zarathustra.kinds.registry import get_kind
-from zarathustra.sdk.competitions.split_seed import choose_seed
+from zarathustra.sdk.competitions.creating.split_seed import choose_seed
 from zarathustra.sdk.templates.ceilings import (
     describe_open_architecture,
     describe_pretrained_architecture,

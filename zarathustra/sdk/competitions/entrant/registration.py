@@ -18,17 +18,17 @@ from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
-from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
-from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admission
+from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
+from zarathustra.sdk.competitions.entrant.joining import choose_sequence, fetch_admission
+from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_release_key
+from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_intact
+from zarathustra.sdk.competitions.entrant.notes import send_note
+from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
+from zarathustra.sdk.competitions.entrant.registrar import Registrar
+from zarathustra.sdk.competitions.entrant.relay import Relay
+from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.competitions.leaderboard_rows import post_predictions
-from zarathustra.sdk.competitions.leaving import Leaver, fetch_release_key
-from zarathustra.sdk.competitions.local_models import LocalModels, is_intact
-from zarathustra.sdk.competitions.notes import send_note
-from zarathustra.sdk.competitions.positions import fetch_entries, fetch_registration, list_tickets
-from zarathustra.sdk.competitions.registrar import Registrar
-from zarathustra.sdk.competitions.relay import Relay
-from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
-from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec

@@ -10,7 +10,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import AccountStatus, Entry, EntryState, Offer, RelayerInfo, WithdrawalState
-from zarathustra.sdk.competitions.commitments import derive_ticket
+from zarathustra.sdk.competitions.entrant.commitments import derive_ticket
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.submissions.tickets import Ticket

@@ -26,21 +26,21 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.legacy.competitions.claimant import Version1Claimant
-from zarathustra.sdk.competitions.claimant import Claimant, ClaimStep
-from zarathustra.sdk.competitions.commitments import get_commitments
-from zarathustra.sdk.competitions.entrant_warnings import (
+from zarathustra.sdk.competitions.entrant.claimant import Claimant, ClaimStep
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.entrant_warnings import (
     BEFORE_CLAIMS_CLOSE,
     fetch_balance_warning,
     fetch_registration_warning,
     find_claim_without_ticket,
 )
-from zarathustra.sdk.competitions.local_models import LocalModels, build_missing_model_error
-from zarathustra.sdk.competitions.positions import Entries, fetch_entries
-from zarathustra.sdk.competitions.positions import Position as Position  # noqa: PLC0414  (released here)
-from zarathustra.sdk.competitions.positions import fetch_position as fetch_position  # noqa: PLC0414
-from zarathustra.sdk.competitions.registrar import Registrar
-from zarathustra.sdk.competitions.registration import register as register  # noqa: PLC0414
-from zarathustra.sdk.competitions.relay import Relay
+from zarathustra.sdk.competitions.entrant.local_models import LocalModels, build_missing_model_error
+from zarathustra.sdk.competitions.entrant.positions import Entries, fetch_entries
+from zarathustra.sdk.competitions.entrant.positions import Position as Position  # noqa: PLC0414  (released here)
+from zarathustra.sdk.competitions.entrant.positions import fetch_position as fetch_position  # noqa: PLC0414
+from zarathustra.sdk.competitions.entrant.registrar import Registrar
+from zarathustra.sdk.competitions.entrant.registration import register as register  # noqa: PLC0414
+from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.quotes import compute_reward

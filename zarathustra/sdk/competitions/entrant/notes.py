@@ -3,8 +3,8 @@
 from zarathustra.core.reasons import Reason
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import MAX_COMMITMENTS
-from zarathustra.sdk.competitions.commitments import get_commitments
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers_of, sign_in
 from zarathustra.sdk.submissions.retrying import Notify, build_warning

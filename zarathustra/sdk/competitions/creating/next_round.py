@@ -50,10 +50,10 @@ from zarathustra.kinds.text.competition import check_text_overlap, split_text
 from zarathustra.kinds.text.model import encode_text
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
-from zarathustra.sdk.competitions.baseline import validate_references
-from zarathustra.sdk.competitions.creation import write_draft
-from zarathustra.sdk.competitions.drafts import Draft, build_draft
-from zarathustra.sdk.competitions.hidden_rows import (
+from zarathustra.sdk.competitions.creating.baseline import validate_references
+from zarathustra.sdk.competitions.creating.creation import write_draft
+from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
+from zarathustra.sdk.competitions.creating.hidden_rows import (
     TEST_SET_IS,
     build_problem,
     check_test_set,
@@ -63,9 +63,9 @@ from zarathustra.sdk.competitions.hidden_rows import (
     encode_leaderboard,
     encode_rows,
 )
+from zarathustra.sdk.competitions.creating.split_seed import choose_seed
 from zarathustra.sdk.competitions.leaderboard_rows import append_leaderboard_rows
 from zarathustra.sdk.competitions.sealing import load_secrets
-from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects import folder as files
 from zarathustra.sdk.projects.definition import Artefacts

@@ -24,13 +24,18 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import EntryState, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer
-from zarathustra.sdk.competitions.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.leaving import Leaver, confirm_left
+from zarathustra.sdk.competitions.entrant.local_models import LocalModels
+from zarathustra.sdk.competitions.entrant.positions import Entries, Position, add_holders, require_ticket
+from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.entrant.relayer_views import (
+    WANTED_RELAYERS,
+    RelayerView,
+    collect_holders,
+    fetch_views,
+)
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
-from zarathustra.sdk.competitions.leaving import Leaver, confirm_left
-from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, require_ticket
-from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import choose_error, list_relayers_of, sign_in, try_relayers

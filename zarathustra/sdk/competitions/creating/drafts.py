@@ -29,8 +29,13 @@ from zarathustra.formats.strict_json import encode_document
 from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
 from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
-from zarathustra.sdk.competitions.flooding import MEDIAN_DEVIATIONS, estimate_luck
-from zarathustra.sdk.competitions.margins import choose_margin, describe_entry_rules, warn_about_bots, warn_about_copies
+from zarathustra.sdk.competitions.creating.flooding import MEDIAN_DEVIATIONS, estimate_luck
+from zarathustra.sdk.competitions.creating.margins import (
+    choose_margin,
+    describe_entry_rules,
+    warn_about_bots,
+    warn_about_copies,
+)
 from zarathustra.sdk.competitions.sealing import seal_leaderboard
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts

@@ -25,7 +25,7 @@ from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.accounts.amounts import name_token
-from zarathustra.sdk.competitions.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.quotes import compute_reward

@@ -21,11 +21,16 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.sdk.accounts.gasless import authorize_withdrawal
-from zarathustra.sdk.competitions.commitments import get_commitments
-from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, fetch_entries
-from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.local_models import LocalModels
+from zarathustra.sdk.competitions.entrant.positions import Entries, Position, add_holders, fetch_entries
+from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.entrant.relayer_views import (
+    WANTED_RELAYERS,
+    RelayerView,
+    collect_holders,
+    fetch_views,
+)
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import choose_error, sign_in
 from zarathustra.sdk.projects.download import fetch_spec

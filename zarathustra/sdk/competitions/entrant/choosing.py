@@ -6,11 +6,11 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
-from zarathustra.sdk.competitions.joining import fill_slots
-from zarathustra.sdk.competitions.positions import list_tickets
-from zarathustra.sdk.competitions.registrar import Registrar
-from zarathustra.sdk.competitions.registration import leave_models
-from zarathustra.sdk.competitions.relayer_choice import ChoiceFile
+from zarathustra.sdk.competitions.entrant.joining import fill_slots
+from zarathustra.sdk.competitions.entrant.positions import list_tickets
+from zarathustra.sdk.competitions.entrant.registrar import Registrar
+from zarathustra.sdk.competitions.entrant.registration import leave_models
+from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder

@@ -18,9 +18,9 @@ from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionInde
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.runtime.uploads.sender import PROXY_LIMIT
 from zarathustra.sdk.accounts.payments import prepare_payment
-from zarathustra.sdk.competitions.commitments import get_commitments
-from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.positions import Position, require_ticket
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.local_models import LocalModels
+from zarathustra.sdk.competitions.entrant.positions import Position, require_ticket
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.uploads import find_competition_uploads
 from zarathustra.sdk.submissions.contributor import upload_model

@@ -15,11 +15,11 @@ from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
 from zarathustra.relaying.responses import LATER_CHOICE
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS
-from zarathustra.sdk.competitions.commitments import get_commitments
-from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admission, fill_slots
-from zarathustra.sdk.competitions.positions import fetch_registration, list_tickets
-from zarathustra.sdk.competitions.relayer_choice import ChoiceFile
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.joining import choose_sequence, fetch_admission, fill_slots
+from zarathustra.sdk.competitions.entrant.positions import fetch_registration, list_tickets
+from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
+from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import list_relayers_of, sign_in, try_relayers

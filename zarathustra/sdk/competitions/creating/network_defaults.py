@@ -19,7 +19,7 @@ from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_open_formats
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
-from zarathustra.sdk.competitions.drafts import Draft
+from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, get_newest_release
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network

@@ -16,9 +16,9 @@ from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
 from zarathustra.legacy.competitions.texts import UNPROTECTED_MARKET, describe_unchecked_sequence
-from zarathustra.sdk.competitions.commitments import get_commitments
-from zarathustra.sdk.competitions.positions import Entries, Position, fetch_entries
-from zarathustra.sdk.competitions.relayer_views import fetch_views
+from zarathustra.sdk.competitions.entrant.commitments import get_commitments
+from zarathustra.sdk.competitions.entrant.positions import Entries, Position, fetch_entries
+from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS

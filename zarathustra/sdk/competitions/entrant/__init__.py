@@ -1,0 +1,1 @@
+"""An entrant's steps: registering an entry, leaving it with relayers, and claiming the prize."""

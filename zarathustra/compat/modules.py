@@ -1,4 +1,4 @@
-"""The module paths of releases 0.1.0 to 0.3.0 that have changed."""
+"""The module paths of earlier releases that have changed."""
 
 from typing import Final
 

@@ -70,7 +70,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
             A time without a time zone is in UTC.
         target: The column to predict, or a list of numeric columns, whose scores are averaged. A table needs it.
-        prize: An amount with its unit, such as "2 ETH" or "5000 USDC". The best model that beats the baseline wins.
+        prize: An amount with its unit, such as "2 ETH" or "5000 USDC". The best entry that beats the baseline wins.
             On a large test set, it must do so by a small margin against luck. Without `prize` and `invited`,
             only a statistically proven gain is paid, with up to 2 ETH.
         guaranteed: The share of the prize that any winner gets.

@@ -55,7 +55,7 @@ from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_project_open, wait_for_time
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.projects.guarantees import GuaranteedPrize, find_prize
+from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize, find_prize
 from zarathustra.sdk.publishing.folders import LocalProject, load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.retrying import log_notice

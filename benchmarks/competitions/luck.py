@@ -42,7 +42,7 @@ from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.competitions.creating.creation import build_row_parts
 from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
 from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
-from zarathustra.sdk.projects.guarantees import GuaranteedPrize
+from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
 
 FLIGHT: Final = ["month", "day", "sched_dep_time", "sched_arr_time", "carrier", "origin", "dest", "distance"]
 # R package, table, target, and how the table is prepared

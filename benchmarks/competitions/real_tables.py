@@ -47,8 +47,8 @@ from zarathustra.sdk.competitions.creating.creation import Encoded, build_compet
 from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.competitions.creating.hidden_rows import encode_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
-from zarathustra.sdk.projects.guarantees import compute_loss
-from zarathustra.sdk.projects.prizes import MAX_REWARD, choose_prize
+from zarathustra.sdk.projects.prize_and_bond import compute_loss
+from zarathustra.sdk.projects.terms_templates import MAX_REWARD, choose_prize
 
 # R package, table, target
 TABLES: Final = (

@@ -218,7 +218,7 @@ def read_environment(pid: int) -> list[str]:
     return raw.rstrip("\0").replace(":", "\0").split("\0")
 
 
-async def test_crashing_challenger_is_invalid_and_the_next_task_runs(scorer: Scorer) -> None:
+async def test_malformed_challenger_is_invalid_and_the_next_task_runs(scorer: Scorer) -> None:
     request = EvaluateRequest(
         bytes(32), SQUARE, evaluator(), square_parameters(noise=0.5), b"junk", SEED, 16, 0, Ppm(10_000)
     )

@@ -376,6 +376,14 @@ def names(text: str, word: str) -> bool:
 
 def test_change_checklist_has_every_expected_entry() -> None:
     others = {
+        "add a kind of data",
+        "change a starter script",
+        "support a scikit-learn transformer",
+        "check a file of predictions",
+        "change when a competition's step is due",
+        "fix an old competition",
+        "change a project's page",
+        "change the default bond",
         "add a setting",
         "add a metric",
         "add a scoring metric",

@@ -15,8 +15,8 @@ from zarathustra.formats.measures import Measure, format_number
 from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.competitions.prizes import add_baseline
-from zarathustra.sdk.projects.guarantees import build_prize
 from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe_progress
+from zarathustra.sdk.projects.prize_and_bond import build_prize
 
 NO_VALUE: Final = "-"
 GUARANTEE_CAVEAT: Final = "The owner knows the test rows, and could win with an entry of its own."

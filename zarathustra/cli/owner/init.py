@@ -47,8 +47,8 @@ from zarathustra.sdk.competitions.creating.network_defaults import (
 from zarathustra.sdk.competitions.deadlines import parse_deadline
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_leaderboard_labels, locate_test_set, require_empty
-from zarathustra.sdk.projects.guarantees import GuaranteedPrize
-from zarathustra.sdk.projects.prizes import MAX_REWARD
+from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
+from zarathustra.sdk.projects.terms_templates import MAX_REWARD
 from zarathustra.sdk.templates.folders import create_from_data, create_project
 
 if TYPE_CHECKING:

@@ -1,7 +1,7 @@
 """The steps that are due in a competition, for each role.
 
-The entrant's client, relayers, keepers, the notifier and the portal all ask `list_duties`. They differ only in where
-they read the state, and in whether they take a step or remind somebody of it.
+The entrant's client, relayers, keepers, the notifier and the portal all ask `list_duties`, to take a step or to remind
+somebody of it. It only mirrors `Holdout.sol`, which decides: senders try `skip` and `prolong` against the contract.
 """
 
 from collections.abc import Iterator, Mapping

@@ -15,7 +15,7 @@ from zarathustra.core.types import Bps, ProjectId, Wei
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.projects.guarantees import compute_min_bond
+from zarathustra.sdk.projects.prize_and_bond import compute_min_bond
 from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS, MIN_QUORUM_BPS
 from zarathustra.starter_kit.prize import ANY_GAIN
 

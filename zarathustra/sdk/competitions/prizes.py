@@ -9,8 +9,8 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import Metadata
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.guarantees import build_prize
 from zarathustra.sdk.projects.listing import fetch_baseline_test_score, fetch_metadata
+from zarathustra.sdk.projects.prize_and_bond import build_prize
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.starter_kit.prize import Prize
 

@@ -30,7 +30,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.projects.definition import GuessedToken, Terms
-from zarathustra.sdk.projects.guarantees import compute_min_bond, derive_prize
+from zarathustra.sdk.projects.prize_and_bond import compute_min_bond, derive_prize
 from zarathustra.starter_kit.prize import ANY_GAIN, FULL_GAIN, GUARANTEED
 
 MAX_ALPHA_PPM: Final = 499_999

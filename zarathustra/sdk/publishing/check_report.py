@@ -26,7 +26,7 @@ from zarathustra.sdk.evaluation.ranking import Reversal
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.fees import check_fees, describe_coverage
-from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, build_prize, compute_loss, find_prize
+from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN, build_prize, compute_loss, find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding

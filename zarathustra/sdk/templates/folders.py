@@ -45,10 +45,10 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
-from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN
-from zarathustra.sdk.projects.prizes import Prize
+from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN
 from zarathustra.sdk.projects.significance import add_significance_level
 from zarathustra.sdk.projects.terms import set_terms
+from zarathustra.sdk.projects.terms_templates import Prize
 from zarathustra.sdk.templates.ceilings import fit_example_terms, import_for_generated_data
 from zarathustra.starter_kit.training import SCRIPT
 from zarathustra.system.atomic_files import PRIVATE, create_file

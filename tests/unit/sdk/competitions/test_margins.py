@@ -11,7 +11,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.creating.creation import Options, build_competition, init_competition
 from zarathustra.sdk.competitions.creating.margins import choose_margin
 from zarathustra.sdk.competitions.host.invitations import list_names
-from zarathustra.sdk.projects.guarantees import find_prize
+from zarathustra.sdk.projects.prize_and_bond import find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import load_project
 

@@ -20,7 +20,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee
-from zarathustra.sdk.projects.guarantees import derive_prize
+from zarathustra.sdk.projects.prize_and_bond import derive_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.sdk.publishing.checking import run_checks

@@ -15,9 +15,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.projects.folder import load_terms
-from zarathustra.sdk.projects.prizes import Prize, write_terms
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.terms import find_problems, parse_terms, validate_reward_rate, validate_terms
+from zarathustra.sdk.projects.terms_templates import Prize, write_terms
 
 LIMITS = MarketLimits(
     max_pending=16,

@@ -40,8 +40,8 @@ from zarathustra.sdk.competitions.sealing import seal_leaderboard
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee, describe_coverage
-from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, GuaranteedPrize, compute_loss, derive_prize
-from zarathustra.sdk.projects.prizes import (
+from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN, GuaranteedPrize, compute_loss, derive_prize
+from zarathustra.sdk.projects.terms_templates import (
     MAX_REWARD,
     Prize,
     choose_prize,

@@ -9,7 +9,7 @@ from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Micro
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metrics import get_metric
-from zarathustra.sdk.projects.guarantees import GuaranteedPrize
+from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
 from zarathustra.starter_kit.prize import ANY_GAIN
 
 MAX_SHARE: Final = 0.01  # of the baseline's loss; a larger margin would stop honest entrants too

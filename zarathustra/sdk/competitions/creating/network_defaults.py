@@ -24,7 +24,7 @@ from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, get_newes
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
 from zarathustra.sdk.projects.folder import ARCHITECTURE
-from zarathustra.sdk.projects.guarantees import GuaranteedPrize
+from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
 from zarathustra.starter_kit.prize import ANY_GAIN
 
 

@@ -9,7 +9,7 @@ from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, Token, forma
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import ONE, Measure
-from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, compute_loss, compute_min_bond
+from zarathustra.sdk.projects.prize_and_bond import MIN_FULL_GAIN, compute_loss, compute_min_bond
 from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
 from zarathustra.starter_kit.prize import ANY_GAIN
 

@@ -79,6 +79,12 @@ CREATE VIEW IF NOT EXISTS entrants AS
     UNION SELECT project, account FROM choices WHERE state != 'missed';
 """
 
+# `services.relayer.model` recognizes these problems by their text, so stored rows need its current wording.
+REWORD_PROBLEMS: Final = """
+UPDATE models SET problem = replace(problem, 'model', 'entry') WHERE problem IN (
+    'the relayer has replaced this model with a later one', 'the encrypted file does not contain the registered model');
+"""
+
 # These run before and after SCHEMA. The table `bonds` is left for `Database`, because SQL cannot add up its amounts.
 BEFORE_UPGRADE: Final = """
 DROP VIEW entrants;

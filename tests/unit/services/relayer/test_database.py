@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from services.relayer.database import FILE_NAME, Database
+from services.relayer.model import NOT_CHOSEN, REPLACED, UNREADABLE, WRONG_KEY
 from services.relayer.settings import Settings
 from zarathustra.core.errors import Invalid
 
@@ -66,3 +67,25 @@ def test_version_1_is_upgraded_to_the_current_tables_with_its_amounts(tmp_path):
             assert list_columns(database) == list_columns(new)
             loans = database.read("SELECT reserved, staked, lost, fees, coalesce(ended_at, 0) FROM loans")
             assert [[*map(int, row)] for row in loans] == [[2 * 10**20, 10**20, 10**20, 9, 0], [0, 0, 10**20, 6, 9]]
+
+
+@pytest.mark.parametrize(
+    ("stored", "problem"),
+    [
+        ("the relayer has replaced this model with a later one", REPLACED),
+        ("the relayer has replaced this entry with a later one", REPLACED),
+        ("the encrypted file does not contain the registered model", UNREADABLE),
+        ("the encrypted file does not contain the registered entry", UNREADABLE),
+        ("this entry is not one of those that count", NOT_CHOSEN),
+        ("the released test set does not contain the key that decrypts the entry", WRONG_KEY),
+    ],
+)
+def test_stored_problems_are_recognized_after_an_upgrade(tmp_path, stored, problem):
+    with open_database(tmp_path) as database:
+        database.write(
+            "INSERT INTO models (min_gain, signature, is_early, sender, file, cid, salt, obstacle, attempts, problem)"
+            " VALUES (1, x'', 1, x'', '', '', x'', '', 0, ?)",
+            stored,
+        )
+    with open_database(tmp_path) as database:
+        assert database.read_value("SELECT problem FROM models") == problem

@@ -67,11 +67,11 @@ def find_next_step(submission: Submission, project: Project, *, reveals_in_turn:
     """Return what the contributor should do next, or what will happen anyway."""
     match submission.status:
         case SubmissionStatus.COMMITTED.name if not reveals_in_turn:
-            return Step("Reveal the model", (submission.committed_block or 0) + project.terms.reveal_blocks)
+            return Step("Reveal the entry", (submission.committed_block or 0) + project.terms.reveal_blocks)
         case SubmissionStatus.COMMITTED.name if submission.reveal_until is not None:
-            return Step("Reveal the model", submission.reveal_until)
+            return Step("Reveal the entry", submission.reveal_until)
         case SubmissionStatus.COMMITTED.name:
-            return Step("Wait for its turn, then reveal the model")
+            return Step("Wait for its turn, then reveal the entry")
         case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name if submission.reopened:
             return Step(f"No verdict yet. Keep `{RESUME}` running: since contracts 0.3.0 it prepays further tasks")
         case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name:

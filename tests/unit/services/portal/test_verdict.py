@@ -62,6 +62,12 @@ def test_author_is_prompted_to_prepay_when_a_task_has_no_verdict() -> None:
     assert "prepays" in find_next_step(submission, build_project(), reveals_in_turn=True).text
 
 
+def test_reveal_reminder_also_fits_a_file_of_predictions() -> None:
+    fact = events.SubmissionCommitted(ProjectId(1), SubmissionIndex(1), OWNER, bytes(32))
+    submission = fold_submission([Dated(fact, BlockNumber(1), 0)])
+    assert "reveal the entry" in find_next_step(submission, build_project(), reveals_in_turn=True).text
+
+
 def test_invitation_shows_the_score_to_beat_and_the_reward() -> None:
     project = build_project()
     assert invite(project) == "Beat the champion's score of 0.9907 by 0.0001 and win 2 ETH."

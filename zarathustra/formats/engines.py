@@ -50,6 +50,11 @@ def find_engine(name: object) -> EngineSpec | None:
     return ENGINE_SPECS.get(name) if isinstance(name, str) else None
 
 
+def get_engine_or_cpu(name: str) -> EngineSpec:
+    """Return the named engine, or `cpu` for an unknown name, which released functions accept."""
+    return find_engine(name) or ENGINE_SPECS[CPU]
+
+
 def list_known_engines(names: Iterable[str]) -> list[EngineSpec]:
     """Return the named engines, except those of later releases, which a network file may list."""
     return [ENGINE_SPECS[name] for name in names if name in ENGINE_SPECS]

@@ -28,7 +28,7 @@ from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats import versions
 from zarathustra.formats.architecture import CPU, EXACT
-from zarathustra.formats.engines import ENGINE_SPECS
+from zarathustra.formats.engines import get_engine_or_cpu
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES, MAX_SAMPLES, MIN_DEALT_SAMPLES, MIN_SAMPLES
 from zarathustra.formats.evaluators.goals import MAX_LOSS
@@ -95,7 +95,7 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
     """
     if len(raw) > MAX_EVALUATOR_BYTES:
         raise Invalid(Reason.OVERSIZE, "evaluator is too long", length=len(raw), limit=MAX_EVALUATOR_BYTES)
-    tree, is_bit_exact = _parse(raw), ENGINE_SPECS[engine].is_bit_exact
+    tree, is_bit_exact = _parse(raw), get_engine_or_cpu(engine).is_bit_exact
     imports = dict(_iter_imports(tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
     for name, line in imports.items():

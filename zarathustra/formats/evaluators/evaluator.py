@@ -25,7 +25,7 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import CPU, EXACT, Input
-from zarathustra.formats.engines import ENGINE_SPECS
+from zarathustra.formats.engines import get_engine_or_cpu
 from zarathustra.formats.evaluators.data_set import DataSet, Drawn, parse_data_set
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
@@ -72,7 +72,7 @@ class Evaluator:
 
     @property
     def is_bit_exact(self) -> bool:
-        return ENGINE_SPECS[self.engine].is_bit_exact
+        return get_engine_or_cpu(self.engine).is_bit_exact
 
     @property
     def dealt(self) -> DataSet | None:
@@ -179,7 +179,7 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
     fed = {name: one for name, one in fields.items() if one.get("generator") == "data"}
     data = parse_data_set(document.get("data"), fed) if fed or "data" in document else None
     generators = {name: _parse_generator(one) for name, one in fields.items() if name not in fed}
-    is_bit_exact = ENGINE_SPECS[engine].is_bit_exact
+    is_bit_exact = get_engine_or_cpu(engine).is_bit_exact
     functions = TARGET_FUNCTIONS if is_bit_exact else PINNED_FUNCTIONS
     goals = parse_goals(document, Vocabulary({*inputs, *(data.label_names if data else ())}, functions))
     if not is_bit_exact and any(goal.definition.is_language_model or goal.difference_range for goal in goals):
@@ -205,7 +205,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     version = int(str(document["format"]).removeprefix("evaluator/"))
     optional = ("bytes_per_token", *(COMPETITION_OPTIONS if version >= 4 else ()))
     validate_keys(document, "evaluator", required=required, optional=optional)
-    if not ENGINE_SPECS[engine].is_bit_exact:
+    if not get_engine_or_cpu(engine).is_bit_exact:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs the engine {EXACT}", engine=engine)
     inputs = expect_object(document["inputs"], "inputs")
     fields = {name: expect_object(value, "an input") for name, value in inputs.items()}

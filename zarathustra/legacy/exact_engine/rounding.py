@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture, Node, parse_architecture
-from zarathustra.formats.engines import ENGINE_SPECS
+from zarathustra.formats.engines import get_engine_or_cpu
 from zarathustra.formats.evaluators.evaluator import parse_evaluator  # noqa: TID251
 from zarathustra.formats.ops.costs import get_integer
 
@@ -77,7 +77,7 @@ def describe_small_columns(engine: str, rows: NDArray[Any]) -> str:
     The legacy `exact` engines round each row relative to its largest value. Returns an empty string if no column is at
     risk.
     """
-    if not (successor := ENGINE_SPECS[engine].successor) or rows.ndim != 2:
+    if not (successor := get_engine_or_cpu(engine).successor) or rows.ndim != 2:
         return ""
     sizes = np.abs(rows.astype(np.float32, copy=False)).max(axis=0)
     smallest, largest = sizes.min(where=sizes > 0, initial=np.inf), sizes.max()

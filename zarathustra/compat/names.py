@@ -1,4 +1,4 @@
-"""The functions, classes and constants of releases 0.1.0 to 0.3.0 that were renamed or left their module."""
+"""The functions, classes and constants of earlier releases that were renamed or left their module."""
 
 from typing import Final
 
@@ -423,6 +423,18 @@ RENAMED: Final[dict[str, str]] = {
     ),
     "zarathustra.telemetry.otlp.CalmExporter": "zarathustra.telemetry.otlp.QuietSpanExporter",
     "zarathustra.sdk.training.starter_kit.build_kit": "zarathustra.compat.project_bytes.build_kit",
+    "services.notifier.wiring.open_tokens": "services.notifier.wiring.open_erc20_lookup",
+    "services.portal.derived.schema.TableHead": "zarathustra.kinds.previews.schema.TableHead",
+    "zarathustra.drafting.splitting.load_table_and_split_keys": "zarathustra.kinds.loading.load_table_and_split_keys",
+    "zarathustra.legacy.torch_converter.verification.copy_module": "zarathustra.converters.torch_utils.copy_module",
+    "zarathustra.sdk.projects.documents.encode_document": "zarathustra.formats.strict_json.encode_document",
+    "zarathustra.starter_kit.pretrained_training.build_photo_script": (
+        "zarathustra.kinds.images.script.build_photo_script"
+    ),
+    "zarathustra.starter_kit.pretrained_training.build_sentence_script": (
+        "zarathustra.kinds.sentences.script.build_sentence_script"
+    ),
+    "zarathustra.starter_kit.pretrained_training.find_guide": "zarathustra.kinds.registry.find_guide",
 }
 
 # "module.Class.old_method" -> new method, with the current names of the module and the class.

@@ -124,3 +124,20 @@ def test_renamed_field_keeps_its_old_name() -> None:
         effort = Effort(1, 1, is_late=True)
     assert effort.is_late is effort.has_lazy_logits is True
     assert replace(effort, is_late=False) == Effort(1, 1)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "services.notifier.wiring.open_tokens",
+        "services.portal.derived.schema.TableHead",
+        "zarathustra.sdk.competitions.splitting.load_table_and_split_keys",
+        "zarathustra.sdk.converters.torch.verification.copy_module",
+        "zarathustra.sdk.projects.documents.encode_document",
+        "zarathustra.starter_kit.pretrained_training.build_photo_script",
+        "zarathustra.starter_kit.pretrained_training.build_sentence_script",
+        "zarathustra.starter_kit.pretrained_training.find_guide",
+    ],
+)
+def test_moved_names_of_release_0_4_0_resolve(name: str) -> None:
+    assert callable(resolve(name))

@@ -24,7 +24,7 @@ class HidePandas:
             raise ImportError(name)
 sys.meta_path.insert(0, HidePandas)
 """
-IMPORT: Final = "from zarathustra.datasets.sources import load_table"
+IMPORT: Final = "from zarathustra.kinds.loading import load_table"
 READERS: Final = {
     "pyarrow.csv": ("from pyarrow.csv import read_csv", "read_csv(path)"),
     "load_table": (HIDE_PANDAS + IMPORT, "load_table(path, 'price')"),

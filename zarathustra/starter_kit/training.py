@@ -8,6 +8,8 @@ from collections.abc import Iterable, Sequence
 from math import prod
 from typing import Final
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.spec import ProjectSpec
@@ -272,7 +274,8 @@ def write_losses(architecture: Architecture, goals: Iterable[Goal]) -> list[str]
     names = {name: place for place, name in enumerate(architecture.outputs)}
     parts = []
     for number, goal in enumerate(goals):
-        place = names[goal.output]
+        if (place := names.get(goal.output)) is None:
+            raise Invalid(Reason.BAD_EVALUATOR, "the evaluator scores an output that the architecture lacks")
         columns = prod(architecture.output_shapes[place])
         loss = write_loss(goal.metric, columns, f"outputs[{place}]", f"targets[{number}]")
         parts.append(f"{goal.weight:g} * {loss}")

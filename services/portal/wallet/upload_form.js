@@ -1,4 +1,4 @@
-// The form that takes a CSV file of predictions without a wallet (templates/upload.html).
+// The form that takes a CSV file of predictions without a wallet (templates/competition/upload.html).
 import { findOrCreateAccount } from "./account.js";
 import { connectWithKey, explain } from "./chain.js";
 import { create } from "./dialog.js";

@@ -10,7 +10,7 @@ from zarathustra.core.errors import Invalid
 
 TORCH_KEYS: Final = "pkg.torch.onnx."
 _FRAME: Final = re.compile(r'File "([^"]+)", line (\d+), in .*(?:\n {4}(.*))?')
-_INTERNAL: Final = re.compile(r"(^|[/\\])(torch|zarathustra[/\\]sdk)[/\\]|<eval_with_key>")
+_INTERNAL: Final = re.compile(r"(^|[/\\])(torch|zarathustra[/\\](converters|sdk))[/\\]|<eval_with_key>")
 
 
 def add_origin(error: Invalid, node: NodeProto, number: int) -> Invalid:

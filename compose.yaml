@@ -69,4 +69,5 @@ volumes:
   ipfs:
   store-2:
   store-3:
+  uploads:
   prometheus:

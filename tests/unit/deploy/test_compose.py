@@ -192,3 +192,10 @@ def test_default_ports_differ_except_for_one_released_pair() -> None:
     fields = (field for settings in SERVICES.values() for field in dataclasses.fields(settings))
     addresses = [field.default for field in fields if field.name.endswith("listen") and field.default]
     assert sorted(addresses) == sorted([*set(addresses), "127.0.0.1:9111"])
+
+
+def test_demo_declares_every_named_volume_of_the_services_that_it_extends() -> None:
+    extended = [CONTAINERS[service["extends"]["service"]] for service in DEMO["services"].values()]
+    mounts = [mount for container in extended for mount in container.get("volumes", ())]
+    sources = {mount.partition(":")[0] if isinstance(mount, str) else mount.get("source", "") for mount in mounts}
+    assert {source for source in sources if source[:1].isalpha()} == DEMO["volumes"].keys()

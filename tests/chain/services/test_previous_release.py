@@ -55,10 +55,11 @@ for package in (services, zarathustra):
     assert list(package.__path__) == [os.path.join(os.environ["PYTHONPATH"], package.__name__)], package
 """
 RUN_MODULE = "runpy.run_module({!r}, run_name='__main__')"
+# Release 0.4.0 runs this too, so it imports the paths of that release.
 USE_SDK = """
 import asyncio, pathlib, pickle
 from zarathustra.gateways.project_uploads import ProjectUploads
-from zarathustra.sdk.competitions.host.hosting import release_test_set
+from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network
 from zarathustra.sdk.publishing.owner import publish_project

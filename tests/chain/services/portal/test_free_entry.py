@@ -76,7 +76,7 @@ async def test_entrant_without_eth_registers_takes_a_name_and_has_its_prize_sent
     contest, entrant = scene.contest, scene.entrant
     await entrant.open("/projects/1")
     await entrant.inspect("You need no ETH")
-    await entrant.follow("Register a model")
+    await entrant.follow("register with a browser wallet")
     await entrant.tab.get_by_label("Leave the entry with the relayers").uncheck()
     await entrant.submit(BEST)
     await entrant.inspect("Pay the network fee myself")

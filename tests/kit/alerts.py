@@ -55,7 +55,7 @@ HISTORIES: Mapping[str, History] = {
     "ServiceDown": History({UP: "1x50 0x40"}, {UP: "1x87 0x2"}),
     "ServiceRestarts": History({START: "0+100x90"}, {START: "100x60 200x30"}),
     "ServiceWaits": count("zarathustra_validator_ready", 'job="zarathustra"', many="0 _ " * 45, few="0 1 " * 45),
-    "DenylistInvalid": count("zarathustra_portal_denylist_errors", JOB, many="1x90", few="0x90"),
+    "DenylistInvalid": count("zarathustra_notifier_denylist_errors", JOB, many="1x90", few="0x90"),
     "HeadStands": History({HEAD: "0+5x60 300x30"}, {HEAD: "0+5x90"}),
     "NodeBehind": History(
         {HEAD: "0+4x90", OTHER_HEAD: "0+5x90"},

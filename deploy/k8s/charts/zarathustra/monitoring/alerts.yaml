@@ -36,7 +36,7 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           runbook: docs/guides/runbooks.md#servicewaits
       - alert: DenylistInvalid
-        expr: '{__name__=~"zarathustra_(gateway|relayer|portal)_denylist_errors"} > 0'
+        expr: '{__name__=~"zarathustra_.+_denylist_errors"} > 0'
         for: 5m
         labels: {severity: warning}
         annotations:

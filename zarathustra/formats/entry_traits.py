@@ -15,11 +15,12 @@ class EntryTraits:
     noun: str  # as in "your model"; it also names the kind's template in the portal
     unit: str  # as in "3 registered models"
     action: str  # the button that enters a competition
-    file: str  # in example commands
-    extra: str  # of the package that an entrant installs
+    file: str  # the file name in example commands
+    extra: str  # the pip extra that an entrant installs, if any
     licensed: str  # the part of the winner's work that the project's licence covers
-    is_runnable: bool  # on other rows, so it has a training score, a size and a cost, and can be exported
-    is_validated_on_test_set: bool  # by `project init`, whose published estimates must then not reveal labels
+    is_runnable: bool  # whether it can predict other rows; it then has a training score, a size, a cost and an export
+    # Whether `project init` scores the baseline on the test set. Its published estimates must then not reveal labels.
+    is_validated_on_test_set: bool
     owes_code: bool  # whether the winner is asked to deliver its code
 
 

@@ -1,11 +1,9 @@
 """`ProjectSpec`: the typed description of a project, which says what kind of project it is."""
 
-from collections.abc import Mapping
 from contextlib import suppress
 from copy import copy
-from enum import Enum
 from functools import cached_property
-from typing import Final, Literal, Self, TypeAlias, TypedDict, Unpack
+from typing import Literal, Self, TypeAlias, TypedDict, Unpack
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
@@ -20,17 +18,7 @@ from zarathustra.formats.open_architecture import (
     is_open_architecture,  # noqa: TID251
     parse_open_architecture,
 )
-from zarathustra.formats.preprocessing import (
-    ImagePreprocessing,
-    PredictionFiles,
-    Preprocessing,
-    RawPreprocessing,
-    SentencePreprocessing,
-    TablePreprocessing,
-    TextPreprocessing,
-    list_attachments,
-    parse_preprocessing,
-)
+from zarathustra.formats.preprocessing import PredictionFiles, Preprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_python_evaluator  # noqa: TID251
 from zarathustra.formats.work import load_evaluator
 
@@ -42,36 +30,6 @@ class SpecFiles(TypedDict, total=False):
     evaluator: bytes
     preprocessing: bytes
     metadata: bytes
-
-
-class EntryKind(Enum):
-    """The kind of file that entrants submit."""
-
-    WEIGHTS = "weights"  # of the project's fixed architecture
-    MODEL = "model"  # of any architecture, within the project's limits
-    PREDICTIONS = "predictions"
-
-
-class DataKind(Enum):
-    """The kind of data that a project was built from."""
-
-    TABLE = "table"
-    SENTENCES = "sentences"
-    IMAGES = "images"
-    TEXT = "text"
-    PREDICTIONS = "predictions"
-    NONE = "none"  # no valid preprocessing file: generated samples, or the owner's own tensors
-
-
-DATA_KINDS: Final[Mapping[type, DataKind]] = {
-    TablePreprocessing: DataKind.TABLE,
-    RawPreprocessing: DataKind.TABLE,
-    SentencePreprocessing: DataKind.SENTENCES,
-    ImagePreprocessing: DataKind.IMAGES,
-    TextPreprocessing: DataKind.TEXT,
-    PredictionFiles: DataKind.PREDICTIONS,
-    type(None): DataKind.NONE,
-}
 
 
 class ProjectSpec:
@@ -98,16 +56,6 @@ class ProjectSpec:
         if name not in self.files:
             raise RuntimeError(f"this ProjectSpec was built without the project's {name} file")
         return self.files[name]
-
-    @property
-    def entry_kind(self) -> EntryKind:
-        if not self.has_open_architecture:
-            return EntryKind.WEIGHTS
-        return EntryKind.PREDICTIONS if self.prediction_files else EntryKind.MODEL
-
-    @property
-    def data_kind(self) -> DataKind:
-        return DATA_KINDS[type(self._valid_preprocessing)]
 
     @property
     def is_competition(self) -> bool:

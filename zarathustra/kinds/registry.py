@@ -4,8 +4,17 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any, Final, overload
 
-from zarathustra.formats.preprocessing import Media, Preprocessing, Supervised
-from zarathustra.formats.spec import DATA_KINDS, DataKind
+from zarathustra.formats.preprocessing import (
+    ImagePreprocessing,
+    Media,
+    PredictionFiles,
+    Preprocessing,
+    RawPreprocessing,
+    SentencePreprocessing,
+    Supervised,
+    TablePreprocessing,
+    TextPreprocessing,
+)
 from zarathustra.kinds.base import Kind, MediaKind, RowKind
 from zarathustra.kinds.images.kind import ImageKind
 from zarathustra.kinds.predictions.kind import PredictionKind
@@ -15,16 +24,18 @@ from zarathustra.kinds.text.kind import TextKind
 from zarathustra.starter_kit.pretrained_training import Guide
 
 # The first kind that recognizes the data gets it. Images take any folder and tables any rows, so add a kind above them.
-KINDS: Final[Mapping[DataKind, type[Kind[Any]]]] = {
-    DataKind.SENTENCES: SentenceKind,
-    DataKind.IMAGES: ImageKind,
-    DataKind.TABLE: TableKind,
-    DataKind.TEXT: TextKind,
-    DataKind.PREDICTIONS: PredictionKind,
-    DataKind.NONE: Kind,
+KINDS_BY_RECORD: Final[Mapping[type, type[Kind[Any]]]] = {
+    SentencePreprocessing: SentenceKind,
+    ImagePreprocessing: ImageKind,
+    RawPreprocessing: TableKind,
+    TablePreprocessing: TableKind,
+    TextPreprocessing: TextKind,
+    PredictionFiles: PredictionKind,
+    type(None): Kind,  # generated samples, or the owner's own tensors
 }
-ROW_KINDS: Final = tuple(kind for kind in KINDS.values() if issubclass(kind, RowKind))
-MEDIA_KINDS: Final = tuple(kind for kind in KINDS.values() if issubclass(kind, MediaKind))
+KINDS: Final = tuple(dict.fromkeys(KINDS_BY_RECORD.values()))
+ROW_KINDS: Final = tuple(kind for kind in KINDS if issubclass(kind, RowKind))
+MEDIA_KINDS: Final = tuple(kind for kind in KINDS if issubclass(kind, MediaKind))
 
 
 @overload
@@ -35,7 +46,7 @@ def get_kind(preprocessing: Supervised) -> RowKind[Supervised]: ...
 def get_kind(preprocessing: Preprocessing | None) -> Kind[Preprocessing | None]: ...
 def get_kind(preprocessing: Preprocessing | None) -> Kind[Any]:
     """Return the kind of data that a preprocessing describes."""
-    return KINDS[DATA_KINDS[type(preprocessing)]](preprocessing)
+    return KINDS_BY_RECORD[type(preprocessing)](preprocessing)
 
 
 def recognize_folder(folder: Path) -> type[MediaKind[Any]]:

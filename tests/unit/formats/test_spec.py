@@ -1,7 +1,6 @@
 """Tests that a `ProjectSpec` tells a project's kind, and that a bad or missing file fails only where it is needed."""
 
 import json
-from typing import get_args
 
 import pytest
 
@@ -19,13 +18,12 @@ from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.preprocessing import (
     PredictionFiles,
-    Preprocessing,
     RawColumn,
     RawPreprocessing,
     Target,
     encode_preprocessing,
 )
-from zarathustra.formats.spec import DATA_KINDS, DataKind, EntryKind, ProjectSpec
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.store.unixfs import compute_cid
 
 OPEN = encode_open_architecture(ProjectSpec(architecture=SQUARE).architecture.inputs, [Output("y", (1,), 50.0)])
@@ -39,22 +37,18 @@ MALFORMED = b"{"
 
 
 @pytest.mark.parametrize(
-    ("architecture", "preprocessing", "entry", "data"),
+    ("architecture", "preprocessing", "is_open", "is_predictions"),
     [
-        (SQUARE, b"", EntryKind.WEIGHTS, DataKind.NONE),
-        (OPEN, TABLE, EntryKind.MODEL, DataKind.TABLE),
-        (OPEN, PREDICTIONS, EntryKind.PREDICTIONS, DataKind.PREDICTIONS),
-        (OPEN, MALFORMED, EntryKind.MODEL, DataKind.NONE),
+        (SQUARE, b"", False, False),
+        (OPEN, TABLE, True, False),
+        (OPEN, PREDICTIONS, True, True),
+        (OPEN, MALFORMED, True, False),
     ],
     ids=["weights", "model", "predictions", "malformed"],
 )
-def test_files_tell_the_kinds(architecture: bytes, preprocessing: bytes, entry: EntryKind, data: DataKind) -> None:
+def test_files_tell_the_kind_of_entry(architecture, preprocessing, is_open, is_predictions) -> None:
     spec = ProjectSpec(architecture=architecture, preprocessing=preprocessing)
-    assert (spec.entry_kind, spec.data_kind) == (entry, data)
-
-
-def test_every_preprocessing_has_a_data_kind() -> None:
-    assert set(DATA_KINDS) == set(get_args(Preprocessing | None))
+    assert (spec.has_open_architecture, spec.prediction_files is not None) == (is_open, is_predictions)
 
 
 def test_evaluator_alone_tells_a_competition_and_python_code() -> None:
@@ -63,7 +57,7 @@ def test_evaluator_alone_tells_a_competition_and_python_code() -> None:
     assert [spec.has_python_evaluator for spec in specs] == [False, False, True, False]
 
 
-@pytest.mark.parametrize("name", ["entry_kind", "data_kind", "prediction_files", "attachments", "measure"])
+@pytest.mark.parametrize("name", ["prediction_files", "attachments", "measure"])
 def test_file_that_was_not_fetched_is_not_taken_for_absent(name: str) -> None:
     with pytest.raises(RuntimeError, match="without the project's preprocessing file"):
         getattr(ProjectSpec(architecture=OPEN, evaluator=holdout_evaluator()), name)

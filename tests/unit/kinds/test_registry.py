@@ -9,16 +9,15 @@ from typing import get_args
 from tests.kit.paths import ROOT
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import Preprocessing
-from zarathustra.formats.spec import DATA_KINDS
-from zarathustra.kinds.registry import KINDS
+from zarathustra.kinds.registry import KINDS, KINDS_BY_RECORD
 
 
 def test_every_preprocessing_has_a_complete_kind() -> None:
-    assert [record for record in get_args(Preprocessing) if isabstract(KINDS[DATA_KINDS[record]])] == []
+    assert [record for record in get_args(Preprocessing | None) if isabstract(KINDS_BY_RECORD[record])] == []
 
 
 def test_options_of_every_kind_exist() -> None:
-    assert {name for kind in KINDS.values() for name in kind.options} <= {one.name for one in fields(Options)}
+    assert {name for kind in KINDS for name in kind.options} <= {one.name for one in fields(Options)}
 
 
 def test_registry_imports_no_heavy_package() -> None:

@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.templates.public_rows import Start
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
-INHERITED_OPTIONS: Final = tuple(name for kind in KINDS.values() if kind is not PredictionKind for name in kind.options)
+INHERITED_OPTIONS: Final = tuple(name for kind in KINDS if kind is not PredictionKind for name in kind.options)
 COMPETITION_OPTIONS: Final = (
     *("deadline", "prize", "licence", "is_invited", "group", "time"),
     *(name for name in INHERITED_OPTIONS if name not in (*COLUMN_OPTIONS, "tokenizer", "model")),

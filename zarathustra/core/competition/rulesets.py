@@ -63,5 +63,5 @@ class _Competition(Protocol):
 
 
 def get_ruleset(competition: _Competition) -> Ruleset:
-    """Return a competition's rules. One that is not open yet promises no more than version 1."""
+    """Return a competition's rules. Until it is opened, it has no version, and gets the weaker rules of version 1."""
     return CURRENT if competition.has_check else VERSION_1

@@ -17,7 +17,6 @@ from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.preprocessing import PredictionFiles
-from zarathustra.formats.spec import EntryKind
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
@@ -66,7 +65,7 @@ async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *
         with suppress(Retry) if force else nullcontext():
             artefacts = await _fetch_artefacts(reader, project_id)
     content, usage = await _convert(reader, project_id, model, architecture, artefacts)
-    if artefacts is None or not artefacts.data or artefacts.spec.entry_kind is not EntryKind.MODEL:
+    if artefacts is None or not artefacts.data or artefacts.spec.prediction_files:
         return CheckedModel(content, usage, None)
     from zarathustra.sdk.evaluation.label_check import check_labels
 

@@ -21,7 +21,7 @@ from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata import Metadata
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
-from zarathustra.formats.spec import DataKind, ProjectSpec
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.kinds.registry import find_guide
 from zarathustra.kinds.scripts import build_training_files
@@ -63,7 +63,7 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     kit = await build_starter_kit(reader, project_id, spec, artefacts.data)
     if spec.has_python_evaluator:
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
-    if spec.data_kind is DataKind.PREDICTIONS:
+    if spec.prediction_files:
         contents.pop(DATA, None)  # its targets are dummies
     # This archive is not kept, so it goes first: a folder with only part of the data must not look complete.
     data = _unpack(contents.pop(DATA_ARCHIVE, b""), folder / DATA_FOLDER, ANY_PATH)

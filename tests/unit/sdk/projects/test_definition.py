@@ -44,7 +44,7 @@ async def test_checking_a_competition_parses_each_file_once(tmp_path: Path, monk
 def test_file_that_a_spec_lacks_stays_unknown_to_its_artefacts() -> None:
     artefacts = Artefacts.from_spec(ProjectSpec(architecture=SQUARE, evaluator=evaluator()), b"")
     with pytest.raises(RuntimeError, match="preprocessing"):
-        _ = artefacts.spec.data_kind
+        _ = artefacts.spec.prediction_files
 
 
 def test_cached_spec_is_not_part_of_the_artefacts_state() -> None:

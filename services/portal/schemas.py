@@ -236,7 +236,7 @@ class Standing:
     claim: Annotated[Claim | None, Meta(description="The entrant's best claim.")] = None
     public_place: Annotated[int | None, Meta(description="On the public leaderboard.")] = None
     move: Annotated[int | None, Meta(description="How many places it rose from the public leaderboard.")] = None
-    models: Annotated[int, Meta(description="Its registered models.")] = 0
+    models: Annotated[int, Meta(description="Its registered entries.")] = 0
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
     members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
 
@@ -249,7 +249,7 @@ class PublicStanding:
     place: Annotated[int | None, Meta(description="Null for an entrant without a score.")]
     score: Annotated[Score | None, Meta(description="The best on the public rows, rounded.")]
     uploads: Annotated[int, Meta(description="Its files of predictions for the public rows.")]
-    models: Annotated[int, Meta(description="Its registered models. Only those can win.")]
+    models: Annotated[int, Meta(description="Its registered entries. Only those can win.")]
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
     members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
 
@@ -311,7 +311,7 @@ class Competition:
         str,
         Meta(
             description="NONE (not opened yet), REGISTRATION, AWAITING_TEST_SET, CHECKING (operators score the "
-            "baseline on it), CLAIMS, TURN (the best claimant must reveal its model), VERIFICATION, WON or NO_WINNER."
+            "baseline on it), CLAIMS, TURN (the best claimant must reveal its entry), VERIFICATION, WON or NO_WINNER."
         ),
     ]
     is_sealed: Annotated[bool, Meta(description="Whether the owner fixed the test set's hash at the start.")] = False
@@ -416,9 +416,9 @@ class Project:
         Amount, Meta(description="The budget for evaluation fees. Fees that nobody earned may come on top.")
     ] = "0"
     paid: Annotated[Amount, Meta(description="The total of rewards paid so far.")] = "0"
-    reward: Annotated[Amount, Meta(description="The highest reward for a model that is submitted now.")] = "0"
+    reward: Annotated[Amount, Meta(description="The highest reward for an entry that is submitted now.")] = "0"
     winners: Annotated[int, Meta(description="How many more rewards the project can pay.")] = 0
-    obstacle: Annotated[str, Meta(description="Why a new model cannot win; empty if it can.")] = ""
+    obstacle: Annotated[str, Meta(description="Why a new entry cannot win; empty if it can.")] = ""
     score_to_beat: Annotated[
         Score | None, Meta(description="The champion's score plus the minimum gain; null in a competition.")
     ] = None
@@ -530,7 +530,7 @@ class LeaderboardRow:
     rank: int
     is_champion: bool
     submission: Submission
-    is_copy: Annotated[bool, Meta(description="Another submission of the project has the same model.")] = False
+    is_copy: Annotated[bool, Meta(description="Another submission of the project has the same file.")] = False
 
 
 @dataclass(frozen=True)
@@ -758,7 +758,7 @@ class Stats:
     operators: Annotated[dict[str, int], Meta(description="By status.")]
     open_tasks: int
     paid: Annotated[tuple[Paid, ...], Meta(description="Rewards paid so far, by token, ETH first.")] = ()
-    models: Annotated[int, Meta(description="Models registered in competitions, or submitted to other projects.")] = 0
+    models: Annotated[int, Meta(description="Entries registered in competitions, or submitted to other projects.")] = 0
 
 
 @dataclass(frozen=True)

@@ -35,8 +35,8 @@ def build_account_endpoints(deployment: Deployment) -> list[Endpoint]:
         Endpoint("accounts/{account}/actions", "An account's to-do list, by urgency", list[Action], find_actions),
         Endpoint(
             "projects/{project}/models",
-            "The models that a project has already scored, or is scoring",
-            Annotated[dict[str, int], Meta(description="The index of the first submission, by the model's CID.")],
+            "The entries that a project has already scored, or is scoring",
+            Annotated[dict[str, int], Meta(description="The index of the first submission, by the entry's CID.")],
             find_models,
             options=("prefix",),
         ),

@@ -111,7 +111,7 @@ def test_file_of_predictions_wins_without_gas_and_is_verified(
     run("network add contributor network/network.json")
     keys = "--key-file network/development-owner.json --password-file network/development-password"
     run(f"config init owner --network network/network.json {keys}")
-    data = "--predictions --data files --solution solution.csv --metric auc --model by-hour.csv"
+    data = "--predictions --data files --solution solution.csv --metric auc --baseline-file by-hour.csv"
     run(f"project init delays {data} --deadline 3h --prize '2 ETH'")  # the tutorial has moved the chain's clock
     project = int(re.search(r"published +project (\d+)", run("project publish delays --yes"))[1])
     run("config use contributor")

@@ -178,6 +178,7 @@ class DeadlineType(click.ParamType):
 )
 @click.option(
     "--model",
+    "--baseline-file",
     type=FILE,
     help="Your own model as the baseline: an ONNX, LightGBM, XGBoost or CatBoost file. Entrants then choose their "
     "own architecture. With --predictions, a table of your own predictions.",

@@ -64,7 +64,7 @@ MIN_LOSS: Final = 0.001  # of a constant's loss; a baseline below this is taken 
 MAX_ENTRY_BYTES: Final = 128 * 2**20
 CONSTANT_BASELINE: Final = (
     "The baseline is a constant, so almost any entry wins the whole prize. To pay more for a better result, pass your "
-    "own predictions with --model."
+    "own predictions with --baseline-file."
 )
 
 
@@ -301,7 +301,7 @@ def _read_baseline(source: Path | Any, template: Template, solution: Solution, s
     try:
         return read_predictions(source, replace(template, ids=ids, rows=len(scored)))
     except Invalid as error:
-        error.add_note("With --predictions, --model is a table of your own predictions for the rows of the solution.")
+        error.add_note("The baseline file must be a table of your own predictions for the rows of the solution.")
         raise
 
 

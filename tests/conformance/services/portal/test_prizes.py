@@ -87,7 +87,7 @@ async def test_pages_lead_with_the_prize_rule_and_list_every_step_to_a_win(site:
     assert WHEEL_PATH in pages["/brief"]
     assert json.loads((await site.ask(f"/v1{GUARANTEED}"))[2])["competition"]["prize"]["rule"].startswith(rule)
     assert "Registered entries 4" in await read(site, f"{GUARANTEED}/leaderboard")
-    assert "Models entered 4" in await read(site, "/")
+    assert "Entries 4" in await read(site, "/")
     assert json.loads((await site.ask("/network.json"))[2])["tokens"] == {"USDC": USDC}
 
 

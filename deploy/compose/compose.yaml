@@ -85,6 +85,9 @@ x-store: &store
     HTTP_LISTEN: "0.0.0.0:9100"
     DATA_DIR: /var/lib/zarathustra/store
     QUOTA_BYTES: ${QUOTA_BYTES:-}
+    MIN_FREE_BYTES: ${MIN_FREE_BYTES:-}
+    KEEP_SECONDS: ${KEEP_SECONDS:-}
+    LOG_LEVEL: ${LOG_LEVEL:-}
 
 x-demo: &demo # services of the demo start once its contracts are deployed
   <<: *own

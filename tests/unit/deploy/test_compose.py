@@ -48,6 +48,12 @@ def test_every_container_has_the_variables_its_service_needs(container: str) -> 
     assert required <= list_given(container)
 
 
+@pytest.mark.parametrize("container", [name for name, service in OWN.items() if service in ("store", "evaluator")])
+def test_container_without_the_env_file_gets_each_of_its_own_settings(container: str) -> None:
+    settings = {name.upper() for name in SERVICES[OWN[container]].__annotations__}
+    assert settings <= CONTAINERS[container]["environment"].keys()
+
+
 def test_every_container_variable_is_a_known_setting() -> None:
     known = frozenset().union(*map(list_variables, SERVICES.values()))
     assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known | {"TMPDIR"}

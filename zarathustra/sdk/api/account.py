@@ -169,7 +169,8 @@ class Zarathustra(Connection):
             test_set: The hidden test set, if it is no longer next to the folder. Only its hash is published.
             entrants: The number of free entrants that you pay relayers for.
             max_relayer_price: The most to pay each relayer, such as "0.2 ETH", or "0" to pay none. By default 0.1 ETH,
-                and at most a tenth of a prize in ETH. A relayer that asks for more is not paid.
+                and at most a tenth of a prize in ETH. A relayer that asks for more than your own limit is not paid.
+                Above the default limit, it is paid for as many entrants as that covers.
 
         Raises:
             Invalid: A check failed, or your balance is too low.

@@ -46,7 +46,7 @@ LOCAL_TIMES: Final = (
     "times, remove the table's time zone with `.dt.tz_localize(None)`, and run this command again."
 )
 SEEN_TEST_SET: Final = (
-    "If your model was trained on rows that are now hidden, no honest entry can beat it. The same data and --drop "
+    "If your model was trained on rows that are now hidden, no honest entry can beat it. The same data and options "
     "give the same split: train the model on the public rows in FOLDER, and run this command again."
 )
 

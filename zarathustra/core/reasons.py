@@ -105,15 +105,15 @@ class Reason(Enum):
         "unstable", "numerically unstable", "Rounding decides the score, so that it would depend on the machine."
     )
     TIMEOUT = _evaluation(
-        "timeout", "over time", "This machine did not finish the evaluation in time. That is no verdict on the entry."
+        "timeout", "over time", "This machine did not finish the evaluation in time. That is no verdict on the model."
     )
     MEMORY = _evaluation(
         "memory",
         "over memory",
-        "This machine has too little memory for the evaluation. That is no verdict on the entry.",
+        "This machine has too little memory for the evaluation. That is no verdict on the model.",
     )
     CRASH = _evaluation(
-        "crash", "worker crashed", "The evaluation ended its worker process, or the entry gives no answer."
+        "crash", "worker crashed", "The evaluation ended its worker process, or the model gives no answer."
     )
     EVALUATOR_BUSY = _evaluation(
         "evaluator_busy", "evaluator busy", "The evaluator's queue is full; it will be tried again."
@@ -219,7 +219,7 @@ class Reason(Enum):
         "wrong_verdict",
         "verdict does not hold",
         "This machine finds something else than the operators certified. Until its reward is released, anyone can "
-        "dispute a winning verdict.",
+        "dispute a verdict that promoted a model.",
     )
     QUORUM_UNREACHABLE = _task(
         "quorum_unreachable",
@@ -278,7 +278,7 @@ class Reason(Enum):
     NOT_DISPUTABLE = _chain(
         "not_disputable",
         "verdict stands",
-        "Only a winning verdict can be disputed, once, and only while its reward is withheld.",
+        "Only a verdict that promoted a model can be disputed, once, and only while its reward is withheld.",
     )
     WRONG_PHASE = _chain(
         "wrong_phase",
@@ -398,7 +398,7 @@ class Reason(Enum):
     PINNING_FAILED = _service(
         "pinning_failed",
         "pinning service has no copy",
-        "The pinning service refused, did not answer, or could not copy the entry from your IPFS node. Run "
+        "The pinning service refused, did not answer, or could not copy the model from your IPFS node. Run "
         "`zarathustra submission resume` before the time to reveal is over; unset ZARATHUSTRA_PINNING_URL to go on "
         "without a copy.",
     )

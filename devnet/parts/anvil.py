@@ -5,6 +5,7 @@ Its accounts come from the well-known development mnemonic, so their keys are pu
 
 import asyncio
 import re
+import shutil
 import time
 from pathlib import Path
 from typing import Final
@@ -28,7 +29,7 @@ class Anvil(DevelopmentChain):
     Without `block_time_s`, each transaction is mined at once. `finalized` is 2 × `slots_in_an_epoch` blocks behind the
     head, so a deeper `anvil_reorg` reverts finalized blocks. With a fixed `genesis_time_s`, and timestamps and base
     fees set for each block, equal transactions give equal hashes. On Linux, the process dies with the thread that
-    started it, so a killed test run leaves nothing behind.
+    started it, so a killed test run leaves no process behind.
     """
 
     def __init__(
@@ -46,6 +47,8 @@ class Anvil(DevelopmentChain):
         self._slots_in_an_epoch = slots_in_an_epoch
         self._genesis_time_s = genesis_time_s
         self._mined_s = 1  # seconds between the timestamps of blocks that are mined on demand
+        # anvil writes the states of old blocks to disk, up to gigabytes, and does not delete them when it exits.
+        self._states = self.log_file.with_suffix(".states")
 
     async def start(self) -> None:
         """Start a new chain and return once it listens. With port 0 it picks a free port and keeps it."""
@@ -57,6 +60,11 @@ class Anvil(DevelopmentChain):
         binary = await asyncio.to_thread(fetch_anvil)
         async with self._starting(self._build_command(binary), deadline_s=START_DEADLINE_S):
             self.port = await self._wait_for_port(_LISTENING)
+
+    async def stop(self) -> None:
+        """Shut the process down cleanly, and delete its states."""
+        await super().stop()
+        shutil.rmtree(self._states, ignore_errors=True)
 
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
         """Set the balance of `address` to `amount`."""
@@ -74,7 +82,7 @@ class Anvil(DevelopmentChain):
     def _build_command(self, binary: Path) -> list[str]:
         command = [str(binary), "--host", HOST, "--port", str(self.port), "--hardfork", "prague"]
         command += ["--chain-id", str(self.chain_id), "--mnemonic", DEV_MNEMONIC]
-        command += ["--slots-in-an-epoch", str(self._slots_in_an_epoch)]
+        command += ["--slots-in-an-epoch", str(self._slots_in_an_epoch), "--cache-path", str(self._states)]
         if self._block_time_s is not None:
             command += ["--block-time", str(self._block_time_s)]
         if self._genesis_time_s is not None:

@@ -11,6 +11,7 @@ import pytest
 from devnet.parts.anvil import Anvil
 from devnet.parts.anvil_program import fetch_anvil
 from devnet.parts.chain import ChainError
+from tests.kit.chain.anvil import mine
 from tests.kit.paths import ROOT
 from tests.kit.waiting import until
 from zarathustra.chain.nodes.quantities import parse_quantity
@@ -58,6 +59,15 @@ async def test_restarted_anvil_has_the_same_port_and_an_empty_chain(tmp_path: Pa
         assert parse_quantity(await rpc.call("eth_blockNumber")) == 0
     assert chain.port == port
     await chain.stop()
+
+
+async def test_stopped_anvil_leaves_only_its_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    fetch_anvil()  # npm needs the real home folder
+    monkeypatch.setenv("HOME", str(tmp_path))
+    async with Anvil(log_file=tmp_path / "anvil.log") as chain, HttpRpc([chain.url]) as rpc:
+        await mine(rpc, 510)  # 500 states stay in memory
+        await until(lambda: any(tmp_path.rglob("0x*.json")))
+    assert await asyncio.to_thread(os.listdir, tmp_path) == ["anvil.log"]
 
 
 async def test_anvil_reports_a_port_that_is_in_use(tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ import asyncio
 import os
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from ctypes.util import find_library
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -65,6 +66,7 @@ from zarathustra.store.fetch import Fetcher
 from zarathustra.store.unixfs import compute_cid
 
 PERIOD_SECONDS: Final = 20  # on an idle machine
+REFUND_SECONDS: Final = 60  # usually a block or two
 WALLET: Final = Address(b"\x77" * 20)
 MAX_SLOWDOWN: Final = 3
 FALSE_GAIN: Final = Micro(700_000)  # nearly all of the baseline's loss
@@ -201,6 +203,19 @@ async def wait_for_prize(reader: Reader, ticket: Ticket) -> tuple[Stage, Wei]:
         await asyncio.sleep(POLL_SECONDS)
 
 
+async def wait_for_refunds(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether the contract has refunded every remaining bond within REFUND_SECONDS.
+
+    The bond that the relayer lent comes back in a transaction of its own, which can follow the prize.
+    """
+    with suppress(TimeoutError):
+        async with asyncio.timeout(REFUND_SECONDS):
+            while any(claim.bond for claim in await reader.holdout.fetch_claims(project_id)):
+                await asyncio.sleep(POLL_SECONDS)
+            return True
+    return False
+
+
 async def _is_cancellation_refused(owner: Client, project_id: ProjectId) -> bool:
     """Try to close the competition as its owner, and return whether the contract refused that."""
     try:
@@ -253,7 +268,6 @@ async def _check_results(reader: Reader, results: Results) -> dict[str, bool]:
     """Check on chain that the competition ended as expected, such as that the best honest model won and was paid."""
     project_id, standings = results.project_id, results.standings
     competition = await reader.holdout.fetch_competition(project_id)
-    claims = await reader.holdout.fetch_claims(project_id)
     project = await reader.market.fetch_stored_project(project_id)
     honest = {name: one for name, one in standings.items() if name not in (MEMORIZER, CHEAT)}
     best = max(honest.values(), key=lambda one: one.scores.gain_lower_bound)
@@ -271,7 +285,7 @@ async def _check_results(reader: Reader, results: Results) -> dict[str, bool]:
         and standings[MEMORIZER].stage is Stage.NO_GAIN,
         "the false claim failed": standings[CHEAT].stage is Stage.FAILED,
         "the other entrants kept their bonds": all(one.stage in (Stage.OUTRANKED, Stage.NO_GAIN) for one in losers)
-        and not any(claim.bond for claim in claims),
+        and await wait_for_refunds(reader, project_id),
         "the losers' models never left their machines": all(one.is_private for one in losers) and not best.is_private,
         "operators scored only the check, the false claim and the winner": project.evaluated == 3,
         "the winner beats the baseline on new rows": results.accuracies[1] > results.accuracies[0],

@@ -10,7 +10,7 @@ import pytest
 from services.store.handlers import DEFAULT_KEEP_SECONDS, MIDDLEWARES, build_routes
 from zarathustra.runtime.health import Health
 from zarathustra.runtime.http import build_app, serve_http
-from zarathustra.store.blocks import DEFAULT_LIMITS, DirectoryBlocks
+from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import Fetcher, FetchLimits
 from zarathustra.store.memory import MemoryStore
@@ -23,6 +23,8 @@ from zarathustra.telemetry.metrics import Metrics
 NODES = ("embedded", pytest.param("kubo", marks=pytest.mark.slow))
 KINDS = ("memory", *NODES)
 LIMITS = FetchLimits(block_seconds=10, total_seconds=60)
+# With less free disk space than its quota, a store's capacity changes whenever another process writes a file.
+SPACE = SpaceLimits(quota_bytes=1 << 30, min_free_bytes=0)
 
 
 @dataclass(frozen=True)
@@ -62,7 +64,7 @@ async def open_node(request: pytest.FixtureRequest, directory: Path) -> AsyncIte
 
 @asynccontextmanager
 async def serve_store(
-    directory: Path, limits: SpaceLimits = DEFAULT_LIMITS, *, keep_seconds: float = DEFAULT_KEEP_SECONDS
+    directory: Path, limits: SpaceLimits = SPACE, *, keep_seconds: float = DEFAULT_KEEP_SECONDS
 ) -> AsyncIterator[str]:
     """Run the embedded store in this event loop, with its production handlers, and yield its URL."""
     with DirectoryBlocks(directory, limits) as blocks:

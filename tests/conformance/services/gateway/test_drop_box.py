@@ -21,14 +21,13 @@ from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.full_disk import limit_files
 from tests.kit.metrics import count
 from tests.kit.scoring.artefacts import SQUARE, encode_tensors, square_parameters, square_tensors
-from tests.kit.store.stores import serve_store
+from tests.kit.store.stores import SPACE, serve_store
 from tests.kit.waiting import until, within
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import compute_max_bytes
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.web.problems import PROBLEM_TYPE
-from zarathustra.store.blocks import DEFAULT_LIMITS
 from zarathustra.store.endpoints import gateway_endpoint, rpc_endpoint
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.space import SpaceLimits
@@ -72,7 +71,7 @@ class Site:
 
 @asynccontextmanager
 async def open_site(
-    directory: Path, quotas: Quotas = FREE, owners: tuple[Address, ...] = (), space: SpaceLimits = DEFAULT_LIMITS
+    directory: Path, quotas: Quotas = FREE, owners: tuple[Address, ...] = (), space: SpaceLimits = SPACE
 ) -> AsyncIterator[Site]:
     """Start an upload service and a store for one project on a fake chain."""
     async with (

@@ -13,6 +13,7 @@ from typing import Final
 import pytest
 
 from devnet.parts.anvil import Anvil
+from tests.kit.chain.anvil import mine_pending
 from tests.kit.signing.operators import OperatorKeys, make_keys
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, OWNER_KEY, TREASURY, build_client, build_sender
 from tests.kit.simnet.connections import OperatorStore
@@ -124,14 +125,9 @@ async def open_stage(directory: Path, *, operator_count: int = 3) -> AsyncIterat
         slots_in_an_epoch=SLOTS_IN_AN_EPOCH, genesis_time_s=GENESIS_S, log_file=directory / "anvil" / "anvil.log"
     )
     async with anvil, HttpRpc([anvil.url]) as rpc:
-        await rpc.call("evm_setAutomine", False)
-        miner = asyncio.create_task(_mine_at_once(rpc))
-        try:
+        async with mine_pending(rpc, mine_block):  # so that the block count does not depend on the machine's speed
             deployment = await _deploy(rpc, anvil.chain_id, operator_count)
             await _register(rpc, deployment, operators)
-        finally:
-            miner.cancel()
-            await asyncio.gather(miner, return_exceptions=True)
         yield Stage(anvil, deployment, operators, await rpc.call("evm_snapshot"))
 
 
@@ -143,15 +139,6 @@ async def mine_block(rpc: Rpc) -> None:
         Call("anvil_setNextBlockBaseFeePerGas", (hex(BASE_FEE),)),
     ]
     await rpc.call_many([*settings, Call("evm_mine", ())])  # anvil executes a batch in order
-
-
-async def _mine_at_once(rpc: Rpc) -> None:
-    """Mine only when a transaction is pending, so that the block count does not depend on the machine's speed."""
-    while True:
-        pool = await rpc.call("txpool_status")
-        if int(pool["pending"], 16):
-            await mine_block(rpc)
-        await asyncio.sleep(REAL_POLL_S)
 
 
 async def _deploy(rpc: Rpc, chain_id: int, operator_count: int) -> Deployment:

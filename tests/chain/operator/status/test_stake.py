@@ -2,8 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-
-import pytest
+from contextlib import asynccontextmanager
 
 from tests.kit.chain.market import FEE, OPERATOR_KEYS, STAKE, TestMarket, Verdict, make_params
 from tests.kit.metrics import count
@@ -21,42 +20,47 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 OPERATOR = OPERATOR_KEYS[0].operator_id
 
 
-@pytest.fixture
-async def metrics(market: TestMarket) -> AsyncIterator[Metrics]:
-    """The first operator's metrics, while `watch_stake` updates them."""
+@asynccontextmanager
+async def watch(market: TestMarket) -> AsyncIterator[Metrics]:
+    """Yield the first operator's metrics, while `watch_stake` updates them."""
     clock = BlockClock(market.tasks.fetch_block_number, poll_seconds=1)
     chain = OperatorChain(market.rpc, market.tasks, clock, market.deployment, market.domain)
     runtime = Runtime("validator")
     watching = asyncio.create_task(watch_stake(chain, OPERATOR, runtime, pause_s=0.01))
-    yield runtime.metrics
-    runtime.stop.set()
-    await within(watching)
+    try:
+        yield runtime.metrics
+    finally:
+        runtime.stop.set()
+        await within(watching)
 
 
-async def test_stake_metric_follows_a_stake_increase(market: TestMarket, metrics: Metrics) -> None:
-    def get_stake() -> float:
-        return count(metrics, "eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake")
+def get_stake(metrics: Metrics) -> float:
+    return count(metrics, "eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake")
 
-    await until(lambda: get_stake() == STAKE)
-    await until(lambda: metrics.registry.get_sample_value("eigen_slashing_status", {"avs": "zarathustra"}) == 0)
+
+async def double_stake(market: TestMarket, metrics: Metrics) -> None:
+    """Double the operator's stake, and wait until a poll reports that."""
     await market.governance.increase_stake(OPERATOR, Wei(STAKE), value=Wei(STAKE))
-    await until(lambda: get_stake() == 2 * STAKE)
+    await until(lambda: get_stake(metrics) == 2 * STAKE)
 
 
-async def test_settled_task_and_claimed_fees_are_each_counted_once(market: TestMarket, metrics: Metrics) -> None:
+async def test_stake_metric_follows_a_stake_increase(market: TestMarket) -> None:
+    async with watch(market) as metrics:
+        await until(lambda: get_stake(metrics) == STAKE)
+        await until(lambda: metrics.registry.get_sample_value("eigen_slashing_status", {"avs": "zarathustra"}) == 0)
+        await double_stake(market, metrics)
+
+
+async def test_settled_task_and_claimed_fees_are_each_counted_once(market: TestMarket) -> None:
     await market.owner_market.create_project(make_params())
     await market.certify(Verdict())
-    await until(
-        lambda: metrics.registry.get_sample_value("eigen_performance_score", {"avs_name": "zarathustra"}) == 100
-    )
-
     await market.center.claim(OPERATOR, 1)
     await market.center.claim(OPERATOR_KEYS[1].operator_id, 1)
     earned = await market.reader.fetch_credit(Address(OPERATOR), ZERO_ADDRESS)
     assert 0 < earned < FEE
-    await until(
-        lambda: (
-            count(metrics, "eigen_fees_earned_total", avs_name="zarathustra", token=format_address(ZERO_ADDRESS))
-            == earned
-        )
-    )
+
+    async with watch(market) as metrics:  # only now, because anvil can show a claim's state a block before its log
+        await until(lambda: get_stake(metrics) == STAKE)
+        await double_stake(market, metrics)  # a second poll
+    fees = count(metrics, "eigen_fees_earned_total", avs_name="zarathustra", token=format_address(ZERO_ADDRESS))
+    assert (fees, count(metrics, "eigen_performance_score", avs_name="zarathustra")) == (earned, 100)

@@ -2,8 +2,7 @@
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import astuple, dataclass, replace
 from enum import StrEnum
 from itertools import count
@@ -16,6 +15,7 @@ import pytest_asyncio
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.accounts import publish as publish_example
+from tests.kit.chain.anvil import mine_pending
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
 from tests.kit.effects import Effects, Killed, MortalRpc, MortalStore, watch_folder
@@ -69,22 +69,6 @@ class Place:
             return bool(await self.market.artefacts.fetch(compute_cid(MODEL), max_bytes=len(MODEL)))
         except Retry:
             return False
-
-    @asynccontextmanager
-    async def mining(self) -> AsyncIterator[None]:
-        """Mine only when a transaction is pending, because extra blocks would use up the reveal window."""
-
-        async def mine() -> None:
-            while True:
-                if int((await self.market.rpc.call("txpool_status"))["pending"], 16):
-                    await self.market.rpc.call("evm_mine")
-                await asyncio.sleep(0.02)
-
-        miner = asyncio.create_task(mine())
-        try:
-            yield
-        finally:
-            miner.cancel()
 
 
 async def submit(place: Place, client: Client) -> None:
@@ -142,9 +126,9 @@ async def test_payment_killed_at_any_step_is_resumed_and_made_once(place: Place,
         except Killed:
             await rpc.call(fate)
             assert await place.fetch_paid() > before or not await place.has_model(), (allowed, fate)
-            await rpc.call("evm_setAutomine", True)
-            async with place.mining():
+            async with mine_pending(rpc):
                 await act(place, place.open_client())
+            await rpc.call("evm_setAutomine", True)
             assert await place.fetch_paid() - before == PRICES[act], (allowed, fate)
         else:
             assert allowed >= 5
@@ -156,7 +140,7 @@ async def test_payment_killed_at_any_step_is_resumed_and_made_once(place: Place,
 @pytest.mark.parametrize("act", PRICES, ids=lambda act: act.__name__)
 async def test_payment_started_in_two_terminals_is_made_once(place: Place, act: Act) -> None:
     before = await place.fetch_paid()
-    async with place.mining():
+    async with mine_pending(place.market.rpc):
         await asyncio.gather(*(act(place, place.open_client()) for _ in range(2)))
     assert await place.fetch_paid() - before == PRICES[act]
 

@@ -42,6 +42,7 @@ from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.deposits import fetch_market_tokens, has_deposit_limits
 from zarathustra.chain.events.file_events import EventCursor
+from zarathustra.chain.events.logs import FIRST_SPAN
 from zarathustra.chain.governing.administration import admit
 from zarathustra.chain.governing.timelock import Operation, TimelockContract
 from zarathustra.chain.nodes.answers import Call
@@ -202,7 +203,8 @@ async def test_commands_scan_as_many_blocks_at_any_age(market: TestMarket, anvil
                 result = await run(command, node, network, tmp_path)
                 assert before is None or result.output == before.output
                 scanned.append(node.scanned)
-            assert scanned[0] == scanned[1], command
+            # Concurrent scans share an adaptive range, whose length depends on which of them ends first.
+            assert scanned[1] == pytest.approx(scanned[0], abs=FIRST_SPAN), command
 
 
 async def test_node_without_old_logs_hides_nothing_silently(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:

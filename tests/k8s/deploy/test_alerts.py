@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.kit.alerts import ALERTS, ALERTS_FILE, FIRST_EVENTS, GONE, HISTORIES, Series
+from tests.kit.alerts import ALERTS, ALERTS_FILE, FIRST_EVENTS, GONE, HISTORIES, JOB, Series, count
 
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
 MINUTES = 88  # the time at which alerts are evaluated
@@ -31,6 +31,11 @@ def test_alert_fires_on_the_first_event_of_its_kind(tmp_path: Path) -> None:
 
 def test_service_down_alert_fires_when_a_service_leaves_discovery(tmp_path: Path) -> None:
     evaluate(tmp_path, {"ServiceDown": GONE})
+
+
+def test_denylist_alert_covers_every_service_with_a_denylist(tmp_path: Path) -> None:
+    names = [f"zarathustra_{service}_denylist_errors" for service in ("gateway", "notifier", "portal", "relayer")]
+    evaluate(tmp_path, {"DenylistInvalid": [(count(name, JOB).fires, True) for name in names]})
 
 
 def evaluate(folder: Path, cases: Mapping[str, Iterable[tuple[Series, bool]]]) -> None:

@@ -13,7 +13,8 @@ from zarathustra.kinds.registry import KINDS, KINDS_BY_RECORD
 
 
 def test_every_preprocessing_has_a_complete_kind() -> None:
-    assert [record for record in get_args(Preprocessing | None) if isabstract(KINDS_BY_RECORD[record])] == []
+    assert set(KINDS_BY_RECORD) == set(get_args(Preprocessing | None))
+    assert [kind for kind in KINDS if isabstract(kind)] == []
 
 
 def test_options_of_every_kind_exist() -> None:

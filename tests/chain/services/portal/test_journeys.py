@@ -291,7 +291,7 @@ async def register(cast: Cast) -> None:
         await entrant.open_account()
     await cast.winner.sees("Coming up 1 Score your entry and claim")
     pages = {"": "What a gain earns", "/rules": "How to win", "/leaderboard": "no scores yet", "/brief": "1. Install"}
-    await tour(cast.winner, {"/": "Entries"} | {f"/projects/1{tab}": text for tab, text in pages.items()})
+    await tour(cast.winner, {"/": "Entries 2"} | {f"/projects/1{tab}": text for tab, text in pages.items()})
 
 
 async def release(owner: Visitor, contest: Contest) -> None:

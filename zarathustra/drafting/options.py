@@ -114,7 +114,7 @@ class Options:
             (self.group is None or self.time is None, "--group and --time cannot be combined"),
             (self.metric in (None, *METRICS), f"--metric must be one of {', '.join(METRICS)}"),
             (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
-            (self.model is None or self.baseline == "best", "--model is the baseline, so leave out --baseline"),
+            (self.model is None or self.baseline == "best", "your own file is the baseline, so leave out --baseline"),
             (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),
             (self.prize is None or isinstance(self.prize, str), "--prize needs a unit, as in '2 ETH' or '5000 USDC'"),
             (_is_share(self.guaranteed), "--guaranteed is a share of the prize from 0 to 1, such as 0.5"),

@@ -168,9 +168,9 @@ class Zarathustra(Connection):
             folder: The project's folder, with the amounts in `terms.toml`.
             test_set: The hidden test set, if it is no longer next to the folder. Only its hash is published.
             entrants: The number of free entrants that you pay relayers for.
-            max_relayer_price: The most to pay each relayer, such as "0.2 ETH", or "0" to pay none. By default 0.1 ETH,
-                and at most a tenth of a prize in ETH. A relayer that asks for more than your own limit is not paid.
-                Above the default limit, it is paid for as many entrants as that covers.
+            max_relayer_price: The most to pay each relayer, such as "0.2 ETH", or "0" to pay none. A relayer that asks
+                for more is not paid. If omitted, each relayer is paid for as many of the entrants as 0.1 ETH covers,
+                or a tenth of a prize in ETH if that is less.
 
         Raises:
             Invalid: A check failed, or your balance is too low.

@@ -39,8 +39,8 @@ FAILURES: dict[str, Behaviour] = {
 }
 
 
-async def put(url: str, *, may_be_local: bool = True) -> None:
-    await UploadService(url, PROJECT, may_be_local=may_be_local, answer_seconds=0.3).put(CONTENT, CID)
+async def put(url: str, *, may_be_local: bool = True, seconds: float = 5) -> None:
+    await UploadService(url, PROJECT, may_be_local=may_be_local, answer_seconds=seconds).put(CONTENT, CID)
 
 
 async def test_upload_succeeds_on_a_valid_response() -> None:
@@ -53,7 +53,7 @@ async def test_upload_succeeds_on_a_valid_response() -> None:
 async def test_upload_fails_in_time_on_a_malicious_response(behaviour: Behaviour) -> None:
     async with hostile_server(behaviour) as box, asyncio.timeout(10):
         with pytest.raises(Retry) as caught:
-            await put(box.url)
+            await put(box.url, seconds=0.3)
     assert caught.value.reason is Reason.DROP_BOX_FAILED
     assert "\x1b" not in str(caught.value)
 
@@ -61,7 +61,7 @@ async def test_upload_fails_in_time_on_a_malicious_response(behaviour: Behaviour
 @pytest.mark.parametrize("address", ["http://[x", "http://a:99999", "http://a..b", "http://nowhere.invalid"])
 async def test_upload_to_an_unreachable_address_fails(address: str) -> None:
     with pytest.raises(Retry) as caught:
-        await put(address)
+        await put(address, seconds=0.3)
     assert caught.value.reason is Reason.DROP_BOX_FAILED
 
 

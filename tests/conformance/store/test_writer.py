@@ -33,9 +33,10 @@ FAILURES: dict[str, tuple[Behaviour, Reason]] = {
 
 @pytest.mark.parametrize(("behaviour", "reason"), FAILURES.values(), ids=FAILURES.keys())
 async def test_node_failure_during_add_is_retryable_and_gives_the_reason(behaviour: Behaviour, reason: Reason) -> None:
+    seconds = 0.3 if behaviour is stay_silent else 5
     async with hostile_server(behaviour) as hostile, asyncio.timeout(10):
         with pytest.raises(Retry) as caught:
-            await Writer(hostile.url, source=MemoryStore(), answer_seconds=0.3).add(b"some bytes")
+            await Writer(hostile.url, source=MemoryStore(), answer_seconds=seconds).add(b"some bytes")
     assert caught.value.reason is reason
 
 

@@ -51,7 +51,7 @@ async def test_stake_metric_follows_a_stake_increase(market: TestMarket) -> None
         await double_stake(market, metrics)
 
 
-async def test_settled_task_and_claimed_fees_are_each_counted_once(market: TestMarket) -> None:
+async def test_claimed_fees_are_counted_once_and_a_signed_task_keeps_the_full_score(market: TestMarket) -> None:
     await market.owner_market.create_project(make_params())
     await market.certify(Verdict())
     await market.center.claim(OPERATOR, 1)

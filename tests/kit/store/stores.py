@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from services.store.handlers import DEFAULT_KEEP_SECONDS, MIDDLEWARES, build_routes
+from zarathustra.operator.input_store import MIN_ROOM_BYTES
 from zarathustra.runtime.health import Health
 from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.store.blocks import DirectoryBlocks
@@ -24,7 +25,7 @@ NODES = ("embedded", pytest.param("kubo", marks=pytest.mark.slow))
 KINDS = ("memory", *NODES)
 LIMITS = FetchLimits(block_seconds=10, total_seconds=60)
 # With less free disk space than its quota, a store's capacity changes whenever another process writes a file.
-SPACE = SpaceLimits(quota_bytes=1 << 30, min_free_bytes=0)
+SPACE = SpaceLimits(quota_bytes=MIN_ROOM_BYTES + (1 << 30), min_free_bytes=0)
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,9 @@ from pathlib import Path
 
 import pytest
 from faust.tables.recovery import Recovery
+from faust.transport.consumer import RecordMap
 from faust.transport.drivers.aiokafka import Consumer
+from faust.types import TP
 
 from services.aggregator.changelog import changelog_topic
 from services.aggregator.fold_loop import FoldPorts
@@ -50,6 +52,17 @@ class Witness:
         await self.may_go_on.wait()
         self.seen.append(delivery.record.value)
         return [await self.site.read_task(TaskId(delivery.record.key))]
+
+
+class UnguardedConsumer(Consumer):
+    """Faust's own consumer, except that a running fetch keeps its set of partitions.
+
+    Faust empties that set at the end of a recovery. A running fetch can then read every partition, and Faust discards
+    the result. No records would be left to fill the queue, and `hold_seek` would wait forever.
+    """
+
+    async def _getmany(self, active_partitions: set[TP] | None, timeout: float) -> RecordMap:
+        return await super()._getmany(set(active_partitions or ()), timeout)
 
 
 @pytest.fixture
@@ -94,7 +107,7 @@ async def recover(site: Site, *, is_guarded: bool) -> set[bytes]:
         if not is_guarded:
             tables = fold.app.tables
             tables._recovery = Recovery(fold.app, tables, beacon=tables.beacon, loop=tables.loop)
-            fold.app.transport.Consumer = Consumer
+            fold.app.transport.Consumer = UnguardedConsumer
         if holds:
             hold_seek(fold, witness)
         else:

@@ -22,7 +22,7 @@ os.environ |= {"OMP_NUM_THREADS": "1", "OMP_WAIT_POLICY": "passive"}
 # By default, the garbage collector scans the imported libraries again and again.
 gc.set_threshold(50_000, 20, 20)
 
-# The gate tests the same examples in every run, and `--hypothesis-profile=random` new ones.
+# The gate tests the same examples in every run of a commit, and `--hypothesis-profile=random` new ones.
 UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])  # the machine may be busy
 settings.register_profile("random", UNTIMED, derandomize=False)
 settings.register_profile("fixed", UNTIMED, derandomize=True)

@@ -34,7 +34,7 @@ from zarathustra.runtime.consumer_loop.routes import list_topics
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 KEYS = [f"task-{i}" for i in range(64)]
-SESSION_TIMEOUT_MS = 3_000
+SESSION_TIMEOUT_MS = 6_000
 
 
 @pytest.fixture

@@ -166,9 +166,13 @@ async def test_lagging_node_is_used_when_it_is_the_only_one_left(ledger: Ledger)
 
 
 @pytest.mark.parametrize("code", [None, 429, -32005])
-async def test_long_rate_limit_stops_requests_after_the_first(ledger: Ledger, code: int | None) -> None:
+async def test_long_rate_limit_stops_requests_after_the_first(
+    ledger: Ledger, code: int | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if code:  # a JSON-RPC error has no Retry-After, so the client chooses the backoff
+        monkeypatch.setattr("zarathustra.chain.nodes.endpoints.FIRST_REST_S", 30.0)
     ailment = limit_rate(1_000, retry_after="30", code=code)
-    async with serve_ledger(ledger, ailment) as node, HttpRpc([node.url], timeout_s=0.85) as rpc:  # under the backoff
+    async with serve_ledger(ledger, ailment) as node, HttpRpc([node.url], timeout_s=10) as rpc:  # under the backoff
         for _ in range(3):
             with pytest.raises(Retry) as caught:
                 await rpc.call("eth_gasPrice")

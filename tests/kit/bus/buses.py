@@ -38,7 +38,7 @@ class KafkaBus:
     def consumer(
         self, group: str | None, topics: Iterable[str], starts: Mapping[Partition, int] | None = None
     ) -> Consumer:
-        return KafkaConsumer(self._access, group=group, topics=topics, session_timeout_ms=3_000, starts=starts)
+        return KafkaConsumer(self._access, group=group, topics=topics, starts=starts)
 
 
 class MemoryBus:

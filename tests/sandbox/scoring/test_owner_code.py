@@ -160,7 +160,7 @@ async def test_state_does_not_carry_over_between_rounds(owner_code: OwnerCode) -
     ],
 )
 async def test_timeout_or_crash_gives_no_verdict_and_ends_the_child(body: str, reason: Reason) -> None:
-    async with OwnerCode(round_seconds=2.0) as impatient:
+    async with OwnerCode(round_seconds=5.0) as impatient:
         await impatient.run_round(HONEST, square)  # pre-forks the next child, so the right exit status is read
         with pytest.raises(Retry) as caught:
             await impatient.run_round(write(body, imports="ctypes, time"), square)

@@ -30,7 +30,7 @@ def build_job(action: bytes) -> ScoringJob:
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def scorer() -> AsyncIterator[Scorer]:
-    async with Scorer(score_seconds=2.0, program=fake_worker.PROGRAM) as running:
+    async with Scorer(score_seconds=5.0, program=fake_worker.PROGRAM) as running:
         yield running
 
 

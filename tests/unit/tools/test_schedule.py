@@ -3,11 +3,13 @@
 import asyncio
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
 import pytest
 
+from tests.kit.waiting import until
 from tools.checks import report
 from tools.schedule import Check, Result, run_checks
 
@@ -87,14 +89,12 @@ async def test_skipped_tests_are_counted_in_the_report(
 async def test_check_past_its_deadline_is_killed_with_its_child_processes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    nested = "import subprocess; p = subprocess.Popen(['sleep', '600']); print('child', p.pid, flush=True); p.wait()"
-    slow = Check("slow", "unit", (sys.executable, "-c", nested), tmp_path, deadline_s=2.0)
+    slow = Check("slow", "unit", ("sh", "-c", "sleep 600 & echo child $!; wait"), tmp_path, deadline_s=2.0)
     (result,) = await run(slow)
     assert not result.is_passed
     child = int(capsys.readouterr().out.rpartition("child ")[2])
-    async with asyncio.timeout(20):
-        while psutil.pid_exists(child) and psutil.Process(child).status() != psutil.STATUS_ZOMBIE:
-            await asyncio.sleep(0.01)
+    with suppress(psutil.NoSuchProcess):
+        await until(lambda: psutil.Process(child).status() == psutil.STATUS_ZOMBIE)
 
 
 async def test_cancelled_run_leaves_no_process_running(tmp_path: Path) -> None:

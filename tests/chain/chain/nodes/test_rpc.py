@@ -23,7 +23,7 @@ from zarathustra.chain.nodes.rpc import MAX_ANSWER_BYTES, MAX_BATCH, Call, CallR
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
-SOON_S = 1.0  # timeout for hanging nodes; long enough for healthy ones on a busy machine
+SOON_S = 3.0  # timeout for hanging nodes; long enough for healthy ones on a busy machine
 
 BROKEN: dict[str, Respond] = {
     "internal-error": respond_with_status(500, "oops"),

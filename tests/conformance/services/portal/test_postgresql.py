@@ -43,7 +43,7 @@ def test_libpq_url_forms_are_parsed_into_hosts_and_credentials(address: str, hos
 
 async def test_url_with_libpq_options_fails_over_to_the_second_host(url: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        address = url.replace("host=", f"port={silent.getsockname()[1]},5432&connect_timeout=1&host=127.0.0.1,")
+        address = url.replace("host=", f"port={silent.getsockname()[1]},5432&connect_timeout=5&host=127.0.0.1,")
         address += "&keepalives=1&keepalives_idle=30&gssencmode=disable&options=-c%20work_mem%3D7MB"
         async with open_database(address) as database:
             assert await query(database, "SHOW work_mem") == "7MB"

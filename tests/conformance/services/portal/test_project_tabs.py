@@ -48,6 +48,7 @@ async def test_tabs_of_a_0_2_0_tabular_project_show_the_problem_rows_and_units(t
     )
     chain.mine(*publish(**files))
     async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/1", "Diamonds")
         await site.wait_for("/projects/1", "Champion&#39;s MSE")
         await site.wait_for("/projects/1/data", "Sample rows")
         overview, rows, rules = [await read(site, f"/projects/1{tab}") for tab in ("", "/data", "/rules")]

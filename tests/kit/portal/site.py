@@ -13,7 +13,7 @@ import aiohttp
 from services.indexer.handlers import build_event_record
 from services.portal import artefacts, relayers
 from services.portal.projection import follow
-from services.portal.projection.database import open_database
+from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS
 from services.portal.settings import Settings
 from services.portal.wiring import build_portal
@@ -42,6 +42,7 @@ class Site:
     broker: MemoryBroker
     store: MemoryStore
     runtime: Runtime
+    database: Database
 
     def publish(self, records: Sequence[TimedRecord]) -> None:
         """Publish events on the bus, as the indexer does."""
@@ -54,12 +55,16 @@ class Site:
             return response.status, response.headers, await response.read()
 
     async def wait_for(self, path: str, text: str) -> bytes:
-        """Poll `path` until the response contains `text`, and return its body."""
+        """Poll `path` until the response contains `text`, and return its body.
+
+        Each poll holds the write lock. During a write, a response can mix two states, or be newer than a cached one.
+        """
         found = b""
 
         async def is_there() -> bool:
             nonlocal found
-            _, _, found = await self.ask(path)
+            async with self.database.write():
+                _, _, found = await self.ask(path)
             return text.encode() in found
 
         try:
@@ -100,7 +105,7 @@ async def open_site(
         portal = build_portal(chosen, runtime, deployment, database, consumer, store, rpc=rpc, record=record)
         app = build_app(runtime.health, runtime.metrics, portal.routes, middlewares=portal.middlewares)
         async with serve_http(app, "127.0.0.1:0") as port:
-            site = Site(f"http://127.0.0.1:{port}", session, broker, store, runtime)
+            site = Site(f"http://127.0.0.1:{port}", session, broker, store, runtime, database)
             site.publish(chain.records)
             with (
                 patch.object(artefacts, "POLL_SECONDS", poll_s),

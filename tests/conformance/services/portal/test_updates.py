@@ -99,6 +99,7 @@ async def test_latest_write_up_of_any_relayer_is_shown_as_text_until_it_is_taken
             await site.wait_for("/v1/projects/1/write-up", final.cid)
             denylist.write_text(f"file {final.cid}")
             await site.wait_for("/projects/1", "The winner can attach one")
+            await site.wait_for("/v1/projects/1/write-up", "has no write-up")  # cached until the portal polls the list
             assert (await site.ask("/v1/projects/1/write-up"))[0] == 404
 
 

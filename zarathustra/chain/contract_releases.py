@@ -56,9 +56,10 @@ SECOND: Final = Release(
 )
 THIRD: Final = replace(SECOND, name="0.3.0", folder="0.3.0", has_holdout=True, protects_contributors=True)
 FOURTH: Final = replace(THIRD, name="0.4.0", folder="0.4.0", has_guarantees=True, has_separate_desk=True)
+FIFTH: Final = replace(FOURTH, name="0.5.0", folder="0.5.0", has_payer_claims=True, has_invitations=True)
 # The release that new deployments use.
-NEWEST: Final = replace(FOURTH, name="0.5.0", folder=abi.NEWEST, has_payer_claims=True, has_invitations=True)
+NEWEST: Final = replace(FIFTH, name="0.6.0", folder=abi.NEWEST)
 
-RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, NEWEST)
+RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.
 MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.PROJECT_DESK, abi.MODEL_SUBMISSION)

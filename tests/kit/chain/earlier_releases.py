@@ -6,7 +6,7 @@ from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_arguments
-from zarathustra.chain.contract_releases import FOURTH
+from zarathustra.chain.contract_releases import FIFTH, FOURTH
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy import Step, plan_deployment
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
@@ -43,7 +43,7 @@ async def deploy_earlier(
 
 
 def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: DeploymentParameters) -> tuple[Step, ...]:
-    if release is FOURTH:  # the newest release only appends constructor arguments
+    if release in (FOURTH, FIFTH):  # the newest release only appends constructor arguments
         return tuple(
             replace(step, arguments=step.arguments[: len(release.load_abi(step.contract).constructor_inputs)])
             for step in plan_deployment(deployer, nonce, parameters).steps

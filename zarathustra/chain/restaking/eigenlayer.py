@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from zarathustra.chain.abi import EIGENLAYER_ADAPTER, WORD_LENGTH, Abi, Contract, load_abi, parse_abi
 from zarathustra.chain.calls import ViewCall, fetch_code, fetch_view
-from zarathustra.chain.contract_releases import FOURTH, NEWEST, THIRD
+from zarathustra.chain.contract_releases import FIFTH, FOURTH, NEWEST, THIRD
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.immutables import fill_template
 from zarathustra.chain.nodes.quantities import format_data
@@ -124,7 +124,7 @@ async def read(rpc: Rpc, contract: Address, function: str, *arguments: object) -
 async def fetch_adapter(rpc: Rpc, address: Address) -> Adapter | None:
     """Return the adapter at `address`, or None if the code there is not exactly an EigenLayerAdapter of ours."""
     code = await fetch_code(rpc, address)
-    for release in (THIRD, FOURTH, NEWEST):  # the first release that had this code
+    for release in (THIRD, FOURTH, FIFTH, NEWEST):  # the first release that had this code
         template = release.load_abi(EIGENLAYER_ADAPTER).template
         values = {name: code[places[0] : places[0] + WORD_LENGTH] for name, places in template.immutables.items()}
         if all(len(value) == WORD_LENGTH for value in values.values()) and code == fill_template(template, values):

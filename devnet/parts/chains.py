@@ -19,7 +19,10 @@ CHAINS: Final[Mapping[str, Callable[[Path, int], DevelopmentChain]]] = MappingPr
         "anvil": lambda logs, block_time_s: Anvil(
             block_time_s=block_time_s, genesis_time_s=int(time.time()) - SETUP_S, log_file=logs / "anvil.log"
         ),
-        "geth": lambda logs, block_time_s: Geth(block_time_s=block_time_s, log_file=logs / "geth.log"),
+        "geth": lambda logs, block_time_s: Geth(
+            block_time_s=block_time_s, log_file=logs / "geth.log", amsterdam_time=0
+        ),
+        "geth-osaka": lambda logs, block_time_s: Geth(block_time_s=block_time_s, log_file=logs / "geth.log"),
     }
 )
 

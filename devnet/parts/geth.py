@@ -1,12 +1,11 @@
-"""Runs a go-ethereum chain on loopback, with `geth --dev` under the rules of the Osaka fork.
+"""Runs a go-ethereum chain on loopback, with `geth --dev` under the rules of the Osaka or the Amsterdam fork.
 
 geth is not installed with this project. It is found through DEVNET_GETH, or on the PATH.
 
 In development mode, geth mines a block only for a transaction or a withdrawal. An empty withdrawal therefore mines a
 block on demand, and one per second keeps the chain going. The finalized block is the latest multiple of 32.
 
-The default development genesis also enables drafts of later forks, which have different gas costs. We remove those, and
-add a faucet account.
+The default development genesis also enables drafts of later forks. We remove those, and add a faucet account.
 """
 
 import asyncio
@@ -33,15 +32,15 @@ from zarathustra.sdk.network.client import log_intent
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
-VERSION: Final = "1.17.10"  # the tested version
+VERSION: Final = "1.17.11"  # the tested version
 BINARY_VARIABLE: Final = "DEVNET_GETH"
 INSTALL_HINT: Final = (
     f"go install github.com/ethereum/go-ethereum/cmd/geth@v{VERSION} installs it; "
     f"then put it on the PATH or name it in {BINARY_VARIABLE}"
 )
-FORKS: Final = frozenset({"shanghaiTime", "cancunTime", "pragueTime", "osakaTime"})  # later forks are disabled
+FORKS: Final = frozenset({"shanghaiTime", "cancunTime", "pragueTime", "osakaTime"})  # always active
 SUPPLY: Final = Wei(10**30)  # the faucet's balance
-GAS_LIMIT: Final = 30_000_000
+GAS_LIMIT: Final = 60_000_000
 
 START_DEADLINE_S: Final = 30.0  # usually 0.3
 COMMAND_DEADLINE_S: Final = 30.0  # usually 0.5
@@ -76,6 +75,9 @@ class Geth(DevelopmentChain):
 
     Each transaction is mined at once. With `block_time_s`, empty blocks are also mined at that interval. On Linux, the
     process dies with the thread that started it.
+
+    Amsterdam starts at the Unix time `amsterdam_time`, and by default never. With a `genesis_time_s` in the future,
+    each block advances the chain's clock by exactly one second.
     """
 
     def __init__(
@@ -84,9 +86,13 @@ class Geth(DevelopmentChain):
         chain_id: int = DEFAULT_CHAIN_ID,
         block_time_s: float | None = None,
         log_file: Path | None = None,
+        amsterdam_time: int | None = None,
+        genesis_time_s: int = 0,
     ) -> None:
         super().__init__("geth", chain_id=chain_id, log_file=log_file)
         self._block_time_s = block_time_s
+        self._amsterdam_time = amsterdam_time
+        self._genesis_time_s = genesis_time_s
         self._faucet = EcdsaSecretKey.generate()
         self._funding = asyncio.Lock()
         self._ticking: asyncio.Task[None] | None = None
@@ -144,6 +150,10 @@ class Geth(DevelopmentChain):
         shutil.rmtree(self._data_dir, ignore_errors=True)
         dumped = json.loads(_run_geth(binary, "--dev", "dumpgenesis"))
         genesis = build_genesis(dumped, chain_id=self.chain_id, faucet=compute_address(self._faucet))
+        if self._amsterdam_time is not None:
+            genesis["config"]["amsterdamTime"] = self._amsterdam_time
+        if self._genesis_time_s:
+            genesis["timestamp"] = format_quantity(self._genesis_time_s)
         self._data_dir.mkdir()
         file = self._data_dir / "genesis.json"
         file.write_text(json.dumps(genesis))

@@ -4,11 +4,36 @@ from dataclasses import dataclass
 from decimal import ROUND_DOWN, Context
 from fractions import Fraction
 from math import ceil
-from typing import Final
+from typing import Final, NamedTuple
 
 from zarathustra.core.types import Wei
 
 TASK_GAS: Final = 1_000_000  # an allowance: up to 400,000 for the certificate, and the rest for keepers and fee claims
+
+
+class GasUse(NamedTuple):
+    """An allowance for a transaction's gas, as `execution` plus the state that it creates."""
+
+    execution: int
+    slots: int = 0
+    accounts: int = 0
+    code_bytes: int = 0
+
+
+@dataclass(frozen=True)
+class GasSchedule:
+    """The gas that a chain charges for a new storage slot, a new account, and a byte of code."""
+
+    slot: int
+    account: int
+    code_byte: int
+
+    def compute_gas(self, *uses: GasUse) -> int:
+        """Return the total gas of these allowances."""
+        return sum(
+            use.execution + use.slots * self.slot + use.accounts * self.account + use.code_bytes * self.code_byte
+            for use in uses
+        )
 
 
 @dataclass(frozen=True)

@@ -37,7 +37,7 @@ ACCOUNT = Address(b"\xac" * 20)
 
 @pytest_asyncio.fixture(params=slow_except(CHAINS, "anvil"))
 async def chain(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[DevelopmentChain]:
-    if request.param == "geth":
+    if request.param != "anvil":
         skip_without_geth()
     async with build_chain(request.param, tmp_path) as started:
         yield started

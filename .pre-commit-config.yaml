@@ -1,5 +1,5 @@
 # Fast checks before a commit, with the project's own locked tools: run `make prepare` first.
-# They change nothing. The whole list is `make test`; types and tests are too slow for a commit.
+# They change nothing. `make test` has more; types and tests are too slow for a commit.
 repos:
   - repo: local
     hooks:

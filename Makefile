@@ -4,10 +4,10 @@ RUN := .venv/bin/python
 # Some machines forbid Python to keep what it compiled. A test run starts a thousand Pythons, a network fourteen.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help prepare packages demo devnet test nightly lint mutate-python mutate-solidity generate build locks clean
+.PHONY: help prepare packages demo devnet test test-rest nightly lint mutate-python mutate-solidity generate build locks clean
 
 help:
-	@grep -E '^[a-z]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "make %-16s %s\n", $$1, $$2}'
+	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "make %-16s %s\n", $$1, $$2}'
 
 prepare: ## install everything, locked by hash (a second run does nothing)
 	@$(PYTHON) tools/prepare.py --checks
@@ -21,10 +21,13 @@ demo: packages ## run a competition on real data, and f(x) = x² with lying oper
 devnet: packages ## keep a network running and print how to use it
 	@$(RUN) -m devnet up $(ARGS)
 
-test: prepare ## the gate: every check but the slow ones
+test: prepare ## linters, types, unit and golden tests, and one paid submission
 	@$(RUN) -m tools.checks $(ARGS)
 
-nightly: prepare ## the same, and then the slow checks; ARGS=--resume goes on after a stop
+test-rest: prepare ## the rest of the gate: contracts, chain, Kafka, sandbox and whole networks
+	@$(RUN) -m tools.checks --rest $(ARGS)
+
+nightly: prepare ## both, and then the slow checks; ARGS=--resume goes on after a stop
 	@$(RUN) -m tools.checks --nightly $(ARGS)
 
 lint: prepare ## format, lint, types and layers only

@@ -1,4 +1,4 @@
-"""Runs the checks of `make test` or `make nightly`, in parallel where possible, and reports the results at the end."""
+"""Runs the checks of `make test`, `make test-rest` or `make nightly` in parallel, and reports their results."""
 
 import argparse
 import asyncio
@@ -13,7 +13,7 @@ from tools.contracts.solidity import BIN, CONTRACTS, PACKAGES, environment, find
 from tools.kernels import LANGUAGE, SOURCES
 from tools.paths import ROOT
 from tools.progress import Progress
-from tools.real_parts import install_parts
+from tools.real_parts import find_built_geth, install_parts
 from tools.schedule import Check, Result, run_checks
 from tools.selection import GATE, NIGHTLY, build_commands
 
@@ -28,7 +28,9 @@ SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc:
 LINT = "lint"
 CONTRACT_TESTS = "contracts"
 SLOW = "nightly"
-# Compiling all tests with the deployment settings takes over half an hour. So `make test` uses quick settings for the
+FIRST = frozenset({LINT, "unit", "golden", "e2e-payout"})  # the tiers and checks of `make test`
+NEXT_STEP = "`make test-rest` runs the rest of the gate: contracts, chain, Kafka, sandbox and whole networks."
+# Compiling all tests with the deployment settings takes over half an hour. So the gate uses quick settings for the
 # same sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
 QUICK = {"FOUNDRY_PROFILE": "quick"}
 
@@ -46,7 +48,8 @@ CONTRACT_PARTS = {
 }
 # The paths below `tests` of each check, longest check first. A name starts with its tier.
 GATE_TESTS = {
-    "e2e": ["e2e"],
+    "e2e-payout": ["e2e/devnet/test_payout.py"],
+    "e2e-other": ["e2e"],
     "simnet": ["simnet"],
     "chain-services": ["chain/services", "chain/cli"],
     "chain-other": ["chain"],
@@ -82,7 +85,7 @@ NIGHTLY_NETWORK_TESTS = {
 
 
 def build_checks() -> list[Check]:
-    """List the checks of `make test` in an order that keeps all cores busy: quick linters, then long before short."""
+    """List the checks of the gate in an order that keeps all cores busy: quick linters, then long before short."""
     python = sys.executable
     forge = find_forge()
     c_files, headers = ([str(path) for path in sorted(SOURCES.glob(pattern))] for pattern in ("*.c", "*.h"))
@@ -91,7 +94,7 @@ def build_checks() -> list[Check]:
             name,
             name.partition("-")[0],
             command,
-            cores=NETWORK_CORES if name == "e2e" else 1,
+            cores=NETWORK_CORES if name.startswith("e2e") else 1,
             deadline_s=GATE_DEADLINE_S,
         )
         for name, command in build_commands(GATE_TESTS, GATE).items()
@@ -159,27 +162,46 @@ def main() -> int:
     """Run the checks. The exit status is 0 if all passed, 1 if one failed, and 2 if a name is unknown."""
     parser = argparse.ArgumentParser(prog="python -m tools.checks", description=__doc__)
     parser.add_argument("--only", action="append", help="a check's name, or a tier such as lint; may be repeated")
-    parser.add_argument("--nightly", action="store_true", help="also run the slow checks")
+    parser.add_argument("--rest", action="store_true", help="run the gate's checks that `make test` leaves out")
+    parser.add_argument("--nightly", action="store_true", help="run the whole gate and the slow checks")
     parser.add_argument("--resume", action="store_true", help="leave out the checks that passed in their latest run")
     parser.add_argument("--jobs", type=int, help="cores to fill (default: all)")
     arguments = parser.parse_args()
-    checks = build_checks() + (build_nightly_checks() if arguments.nightly else [])
-    if arguments.only:
-        names = dict.fromkeys(name for check in checks for name in (check.tier, check.name))
-        if unknown := [name for name in arguments.only if name not in names]:
-            parser.error(f"no check or tier is named {', '.join(unknown)}; there are {', '.join(names)}")
-        checks = [check for check in checks if {check.tier, check.name} & set(arguments.only)]
-    variables = environment() | (install_parts() if arguments.nightly else {})
-    cores = arguments.jobs or CORES + (0 if arguments.nightly else SPARE)
     try:
-        return report(run(checks, Progress(PROGRESS_FILE), variables, cores=max(1, cores), resume=arguments.resume))
+        checks = select_checks(arguments.only or (), rest=arguments.rest, nightly=arguments.nightly)
+    except ValueError as error:
+        parser.error(str(error))
+    is_first = not (arguments.only or arguments.rest or arguments.nightly)
+    variables = environment() | (install_parts() if arguments.nightly else find_built_geth())
+    cores = max(1, arguments.jobs or CORES + (0 if arguments.nightly else SPARE))
+    try:
+        results = run(checks, Progress(PROGRESS_FILE), variables, cores=cores, resume=arguments.resume, quiet=is_first)
     except KeyboardInterrupt:
         print("checks: stopped; --resume goes on from here")
         return 130
+    print(f"\n{NEXT_STEP if is_first else format_table(results)}")
+    return report(results)
+
+
+def select_checks(only: Sequence[str] = (), *, rest: bool = False, nightly: bool = False) -> list[Check]:
+    """List the checks of a run. `only` chooses from both parts of the gate. Raises ValueError for an unknown name."""
+    checks = build_checks() + (build_nightly_checks() if nightly else [])
+    names = dict.fromkeys(name for check in checks for name in (check.tier, check.name))
+    if unknown := [name for name in only if name not in names]:
+        raise ValueError(f"no check or tier is named {', '.join(unknown)}; there are {', '.join(names)}")
+    if only:
+        return [check for check in checks if check.tier in only or check.name in only]
+    return [check for check in checks if nightly or FIRST.isdisjoint({check.tier, check.name}) == rest]
 
 
 def run(
-    checks: Sequence[Check], progress: Progress, variables: Mapping[str, str], *, cores: int, resume: bool
+    checks: Sequence[Check],
+    progress: Progress,
+    variables: Mapping[str, str],
+    *,
+    cores: int,
+    resume: bool,
+    quiet: bool = False,
 ) -> list[Result]:
     """Run the checks and record each one that passes. With `resume`, recorded results take the place of a run."""
     earlier = progress.find_passed(checks) if resume else []
@@ -187,19 +209,22 @@ def run(
         print(f"passed in an earlier run: {', '.join(result.check.name for result in earlier)}", flush=True)
     due = [check for check in checks if check not in [result.check for result in earlier]]
     progress.forget(due)
-    return earlier + asyncio.run(run_checks(due, cores=cores, environment=variables, on_result=progress.record))
+    running = run_checks(due, cores=cores, environment=variables, on_result=progress.record, quiet=quiet)
+    return earlier + asyncio.run(running)
 
 
-def report(results: list[Result]) -> int:
-    """Print the table of results, and return the exit status."""
-    print("\n  passed     time  check")
-    for result in results:
-        print(f"  {'yes' if result.is_passed else 'NO ':<8} {result.seconds:6.1f} s  {result.check.name}")
-    failed = sum(not result.is_passed for result in results)
-    print(f"\nchecks: {len(results) - failed} passed, {failed} failed")
-    skipped = [f"{result.skipped} of {result.check.name}" for result in results if result.skipped]
-    if skipped:
-        print(f"tests skipped, with their reasons above: {', '.join(skipped)}")
+def format_table(results: Sequence[Result]) -> str:
+    rows = (f"  {'yes' if one.is_passed else 'NO':<8} {one.seconds:6.1f} s  {one.check.name}\n" for one in results)
+    return f"  passed     time  check\n{''.join(rows)}"
+
+
+def report(results: Sequence[Result]) -> int:
+    """Print the totals, and return the exit status."""
+    if skipped := [f"{result.skipped} of {result.check.name}" for result in results if result.skipped]:
+        print(f"tests skipped: {', '.join(skipped)}")
+    if failed := [result.check.name for result in results if not result.is_passed]:
+        print(f"failed: {', '.join(failed)}")
+    print(f"checks: {len(results) - len(failed)} passed, {len(failed)} failed")
     return 1 if failed else 0
 
 

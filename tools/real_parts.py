@@ -7,10 +7,14 @@
 
 `make nightly` runs it first. Each program lands in `.cache/real-parts`, once. One that a variable names already is left
 alone, and one that cannot be had costs only its own tests: they say that they were skipped.
+
+`python -m tools.real_parts DEVNET_GETH` installs only that variable's program, and fails if it cannot.
 """
 
+import argparse
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -22,6 +26,7 @@ from tools.paths import ROOT
 
 FOLDER: Final = ROOT / ".cache" / "real-parts"
 CONDA: Final = ("etcd", "kubernetes-server", "kubo", "prometheus")
+GETH_VARIABLE: Final = "DEVNET_GETH"
 GETH: Final = "github.com/ethereum/go-ethereum/cmd/geth"
 
 
@@ -29,10 +34,19 @@ class NoPartError(Exception):
     """A program cannot be installed on this machine."""
 
 
-def main() -> int:
+def main(arguments: Sequence[str], folder: Path = FOLDER) -> int:
     """Install the programs, and print shell `export` lines with their paths."""
-    for name, place in install_parts().items():
-        print(f"export {name}={place}")
+    parser = argparse.ArgumentParser(prog="python -m tools.real_parts")
+    parser.add_argument("only", nargs="?", choices=PARTS, help="install only this program, or fail")
+    only = parser.parse_args(arguments).only
+    folder.mkdir(parents=True, exist_ok=True)
+    try:
+        named = {only: str(PARTS[only](folder))} if only else install_parts(folder=folder)
+    except NoPartError as error:
+        print(f"no {only}: {error}", file=sys.stderr)
+        return 1
+    for name, place in named.items():
+        print(f"export {name}={shlex.quote(place)}")
     return 0
 
 
@@ -50,13 +64,32 @@ def install_parts(environment: Mapping[str, str] = os.environ, folder: Path = FO
     return named
 
 
+def find_built_geth(environment: Mapping[str, str] = os.environ, folder: Path = FOLDER) -> dict[str, str]:
+    """Return the variable for the geth that `install_geth` has built, unless it is outdated or the variable is set."""
+    program = folder / "geth"
+    return {GETH_VARIABLE: str(program)} if GETH_VARIABLE not in environment and _is_pinned_geth(program) else {}
+
+
 def install_geth(folder: Path) -> Path:
-    """Build the geth version that the devnet pins."""
-    if not (program := folder / "geth").exists():
-        source = (ROOT / "devnet" / "parts" / "geth.py").read_text(encoding="utf-8")
-        (version,) = re.findall(r'^VERSION: Final = "(.+?)"', source, re.MULTILINE)
-        run("go", "install", f"{GETH}@v{version}", environment={"GOBIN": str(folder)})
+    """Build the geth version that the devnet pins, replacing any other."""
+    if not _is_pinned_geth(program := folder / "geth"):
+        run("go", "install", f"{GETH}@v{read_geth_version()}", environment={"GOBIN": str(folder)})
     return program
+
+
+def read_geth_version() -> str:
+    """Read the pinned version from the devnet's source, which tools may not import."""
+    source = (ROOT / "devnet" / "parts" / "geth.py").read_text(encoding="utf-8")
+    (version,) = re.findall(r'^VERSION: Final = "(.+?)"', source, re.MULTILINE)
+    return str(version)
+
+
+def _is_pinned_geth(program: Path) -> bool:
+    try:
+        printed = subprocess.check_output([program, "version"], text=True)
+    except (OSError, subprocess.CalledProcessError):
+        return False
+    return re.findall(r"^Version: ([\d.]+)", printed, re.MULTILINE) == [read_geth_version()]
 
 
 def install_promtool(folder: Path) -> Path:
@@ -79,6 +112,11 @@ def install_web_programs(folder: Path) -> Path:
     return _install_conda(folder / "web", ("caddy", "docker-compose"), "caddy")
 
 
+def install_python(version: str, folder: Path = FOLDER) -> Path:
+    """Install a Python version, such as 3.12, from conda-forge, and return its path."""
+    return _install_conda(folder / f"python-{version}", (f"python={version}",), "python") / "python"
+
+
 def _install_conda(prefix: Path, packages: Sequence[str], program: str) -> Path:
     if not (prefix / "bin" / program).exists():
         channel = ("--channel", "conda-forge", "--override-channels")
@@ -92,7 +130,7 @@ def install_kubo(folder: Path) -> Path:
 
 
 PARTS: Final[Mapping[str, Callable[[Path], Path]]] = {
-    "DEVNET_GETH": install_geth,
+    GETH_VARIABLE: install_geth,
     "PROMTOOL": install_promtool,
     "KUBERNETES_PROGRAMS": install_kubernetes,
     "KUBO": install_kubo,
@@ -113,4 +151,4 @@ def run(program: str, *arguments: str, directory: Path = ROOT, environment: Mapp
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -1,7 +1,7 @@
 """Runs commands in parallel, up to the number of cores, and reports each one's result.
 
 Commands start in the given order, and each waits until enough cores are free. A command's output is printed in one
-piece when it ends.
+piece when it ends. A quiet run prints just one line for a command that passes.
 """
 
 import asyncio
@@ -48,11 +48,12 @@ async def run_checks(
     cores: int,
     environment: Mapping[str, str],
     on_result: Callable[[Result], None] = lambda _result: None,
+    quiet: bool = False,
 ) -> list[Result]:
     """Run all checks, and return their results in the same order. Cancelling this stops the running ones."""
 
     async def run(check: Check) -> Result:
-        result = await _run(check, slots, environment)
+        result = await _run(check, slots, environment, quiet=quiet)
         on_result(result)
         return result
 
@@ -91,7 +92,7 @@ class _Cores:
         return min(check.cores, self._cores)
 
 
-async def _run(check: Check, slots: _Cores, environment: Mapping[str, str]) -> Result:
+async def _run(check: Check, slots: _Cores, environment: Mapping[str, str], *, quiet: bool) -> Result:
     started = time.monotonic()
     with tempfile.TemporaryFile() as output:
         try:
@@ -102,7 +103,8 @@ async def _run(check: Check, slots: _Cores, environment: Mapping[str, str]) -> R
         output.seek(0)
         text = output.read().decode(errors="replace").rstrip()
     verdict = "passed" if status == 0 else "ran out of time" if status is None else f"failed with status {status}"
-    print(f"\n=== {check.name}: {verdict} after {seconds:.1f} s\n{text}", flush=True)
+    heading = f"{check.name}: {verdict} after {seconds:.1f} s"
+    print(heading if quiet and status == 0 else f"\n=== {heading}\n{text}", flush=True)
     return Result(check, status == 0, seconds, count_skipped(text))
 
 

@@ -40,11 +40,11 @@ jobs:
           if found is None or not found[1].strip():
               sys.exit(f"CHANGELOG.md has no section for {version}")
           pathlib.Path("notes.md").write_text(found[1], encoding="utf-8")
-      - run: make test
+      - run: .ci/run # builds geth with the runner's Go
       - run: make build
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with: {name: dist-packages, path: dist, if-no-files-found: error}
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with: {name: notes, path: notes.md, if-no-files-found: error}
 
   images:
@@ -106,7 +106,7 @@ jobs:
             docker tag "$IMAGE" "zarathustra:$VERSION"
             docker save "zarathustra:$VERSION" | gzip --no-name > "dist/zarathustra-image-$VERSION.tar.gz"
           fi
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v6
         with: {name: "dist-${{ matrix.target }}", path: dist, if-no-files-found: error}
 
   draft:
@@ -116,9 +116,9 @@ jobs:
     permissions:
       contents: write # this job runs none of the repository's code
     steps:
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v7
         with: {pattern: dist-*, path: dist, merge-multiple: true}
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v7
         with: {name: notes}
       - name: Write the checksums
         run: |

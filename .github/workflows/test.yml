@@ -1,6 +1,6 @@
 name: test
 
-# The same command as on a developer's machine. It installs what it needs, locked by hash.
+# The gate, and `make test` on the newest supported Python. Both install what they need.
 # The release maintainer pins each action to a full commit hash before the repository becomes public.
 on:
   push:
@@ -17,7 +17,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
@@ -25,10 +25,22 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - run: make test
-      - uses: actions/upload-artifact@v5
+      - run: .ci/run # builds geth with the runner's Go
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: pages
           path: /tmp/pytest-of-*/pytest-*/**/*.png
           if-no-files-found: ignore
+
+  newest-python:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.14"
+      - run: make test

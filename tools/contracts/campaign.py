@@ -1,7 +1,7 @@
 """Runs the contracts' invariant tests on many random histories, and checks that these reach every important state.
 
       python -m tools.contracts.campaign PART                          1,000 histories of 100 calls for each test
-      FOUNDRY_PROFILE=quick python -m tools.contracts.campaign PART    10 histories, as in `make test`
+      FOUNDRY_PROFILE=quick python -m tools.contracts.campaign PART    10 histories, as in the gate
 
 Histories in which nothing happens prove nothing. So the run also fails if any goal was never reached, such as an
 outcome, the end of a dispute, a slash or an exit.

@@ -1,7 +1,7 @@
 """Run a corpus of malicious programs in the sandbox, both as a project's evaluator and inside a live worker.
 
 The tests repeat in each environment ("place") that operators use. Each program must succeed outside the sandbox, or its
-failure inside would prove nothing. If the environment itself blocks a program, the test is skipped and `make test`
+failure inside would prove nothing. If the environment itself blocks a program, the test is skipped and the gate
 counts it.
 """
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.checks import build_checks, build_nightly_checks, run
+from tools.checks import build_checks, build_nightly_checks, run, select_checks
 from tools.containers.suites import SUITES
 from tools.paths import ROOT
 from tools.progress import Progress
@@ -38,6 +38,25 @@ def selects(check: Check, file: Path, markers: str) -> bool:
 def test_every_test_file_is_in_exactly_one_check(checks: list[Check], markers: str) -> None:
     files = [*FILES, Path("tests/unit/new_folder/test_new.py")]
     assert [file for file in files if sum(selects(check, file, markers) for check in checks) != 1] == []
+
+
+def test_targets_of_the_ci_script_run_each_check_of_the_gate_once() -> None:
+    (make,) = re.findall(r"^exec (make .*)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+    plain = {"PATH": os.environ["PATH"]}  # without the ARGS of the make that runs this test
+    recipes = subprocess.check_output([*make.split(), "--dry-run"], cwd=ROOT, env=plain, text=True)  # noqa: S603
+    assert [options.split() for options in re.findall(r"-m tools\.checks(.*)", recipes)] == [[], ["--rest"]]
+
+    first, rest = ([check.name for check in select_checks(rest=rest)] for rest in (False, True))
+    assert sorted(first + rest) == sorted(check.name for check in build_checks())
+    assert {"lint", "types", "unit-other", "golden", "e2e-payout"} <= set(first)
+    assert {"contract tests", "chain-other", "e2e-other"} <= set(rest)
+
+
+@pytest.mark.parametrize("rest", [False, True])
+def test_every_check_of_the_gate_can_be_named_in_either_target(rest: bool) -> None:
+    for check in build_checks():
+        assert check in select_checks([check.name], rest=rest)
+    assert [check.name for check in select_checks(["e2e"], rest=rest)] == ["e2e-payout", "e2e-other"]
 
 
 def test_pytest_runs_each_test_once_with_the_commands_of_both_runs(tmp_path: Path) -> None:

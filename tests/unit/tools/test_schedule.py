@@ -67,6 +67,14 @@ async def test_failed_check_shows_its_output_and_the_others_still_run(
     assert report(results) == 1
 
 
+async def test_quiet_run_shows_only_the_output_of_failures(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    checks = [fail_with(3, tmp_path), Check("passing", "unit", ("echo", "noise, 2 skipped"))]
+    report(await run_checks(checks, cores=1, environment=os.environ, quiet=True))
+    printed = capsys.readouterr().out
+    assert ("why" in printed, "noise" in printed) == (True, False)
+    assert printed.endswith("failed: failing\nchecks: 1 passed, 1 failed\n")
+
+
 @pytest.mark.parametrize(
     ("output", "skipped"),
     [

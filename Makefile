@@ -49,7 +49,7 @@ mutate-solidity: prepare ## mutation testing of one contract with slither-mutate
 	    --test-cmd "forge test --match-path '$(or $(TESTS),$(error set TESTS))'" $(ARGS)
 
 generate: prepare ## regenerate protobuf code, ABI and reference pages
-	@$(RUN) -m grpc_tools.protoc -I proto --python_out=. --pyi_out=. proto/zarathustra/v1/*.proto
+	@.cache/protoc/protoc -I proto --python_out=. --pyi_out=. proto/zarathustra/v1/*.proto
 	@$(RUN) contracts/tools/export_abi.py
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" npm run --silent build --prefix services/portal/wallet
 	@$(RUN) -m tools.documents

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from tools.contracts.solidity import BIN
 from tools.paths import ROOT
+from tools.protoc import PROTOC
 
 PROTO = ROOT / "proto"
 GENERATED = ROOT / "zarathustra" / "v1"
@@ -19,7 +20,7 @@ def main() -> int:
     """List the stale files, and exit with 1 if there are any."""
     with tempfile.TemporaryDirectory() as folder:
         sources = sorted(str(path) for path in PROTO.rglob("*.proto"))
-        command = [sys.executable, "-m", "grpc_tools.protoc", "-I", str(PROTO)]
+        command = [str(PROTOC), "-I", str(PROTO)]
         subprocess.run([*command, f"--python_out={folder}", f"--pyi_out={folder}", *sources], check=True)
         build_script(Path(folder, SCRIPT))
         fresh = {path.name: path.read_bytes() for path in (*Path(folder).rglob("*_pb2.py*"), Path(folder, SCRIPT))}

@@ -13,6 +13,7 @@ With `--checks` also what only the checks and developers need:
                                     ├─ contracts/node_modules   (cast, forge, solc, OpenZeppelin, buf, solhint)
                                     ├─ examples/by-abi/node_modules   (viem, for the example and its test)
                                     ├─ services/portal/wallet/node_modules   (viem and esbuild: they make `wallet.js`)
+                                    ├─ .cache/protoc            (the protobuf compiler)
                                     ├─ .cache/slither           (in an environment of its own: it pins other versions)
                                     └─ .cache/kubernetes        (helm, kubectl, and the schemas of Kubernetes' objects)
 
@@ -62,6 +63,7 @@ LOCKS = (
     ROOT / "services" / "portal" / "wallet" / "package-lock.json",
     ROOT / "devnet" / "parts" / "anvil_package" / "package-lock.json",
     ROOT / "devnet" / "parts" / "kafka-jars.lock.toml",
+    ROOT / "tools" / "protoc.py",
 )
 
 
@@ -94,6 +96,7 @@ def prepare(for_checks: bool) -> None:
         ("Foundry, solc, linters and viem", install_node_modules),
         ("slither", install_slither),
         ("helm", install_helm),
+        ("protoc", partial(run, [BIN / "python", "-m", "tools.protoc"])),
     ]
     run_steps(
         started,

@@ -1,8 +1,7 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Iterable as _Iterable, Mapping as _Mapping
-from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -90,7 +89,7 @@ class AggregationBallot(_message.Message):
     signatures: _containers.RepeatedCompositeFieldContainer[AggregationSignature]
     collect_until: int
     issued_at: int
-    def __init__(self, attempt: _Optional[int] = ..., evaluation_hash: _Optional[bytes] = ..., approved: _Optional[bool] = ..., signatures: _Optional[_Iterable[_Union[AggregationSignature, _Mapping]]] = ..., collect_until: _Optional[int] = ..., issued_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, attempt: _Optional[int] = ..., evaluation_hash: _Optional[bytes] = ..., approved: bool = ..., signatures: _Optional[_Iterable[_Union[AggregationSignature, _Mapping]]] = ..., collect_until: _Optional[int] = ..., issued_at: _Optional[int] = ...) -> None: ...
 
 class AggregationSignature(_message.Message):
     __slots__ = ("operator", "signature", "standing")

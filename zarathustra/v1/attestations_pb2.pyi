@@ -22,7 +22,7 @@ class AttestationSigned(_message.Message):
     signature: bytes
     reason: str
     evaluation_proof: bytes
-    def __init__(self, task_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., evaluation_hash: _Optional[bytes] = ..., approved: _Optional[bool] = ..., operator: _Optional[bytes] = ..., signature: _Optional[bytes] = ..., reason: _Optional[str] = ..., evaluation_proof: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., evaluation_hash: _Optional[bytes] = ..., approved: bool = ..., operator: _Optional[bytes] = ..., signature: _Optional[bytes] = ..., reason: _Optional[str] = ..., evaluation_proof: _Optional[bytes] = ...) -> None: ...
 
 class Abstained(_message.Message):
     __slots__ = ("task_id", "attempt", "evaluation_hash", "operator", "reason")

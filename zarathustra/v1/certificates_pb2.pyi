@@ -1,8 +1,7 @@
 from zarathustra.v1 import evaluations_pb2 as _evaluations_pb2
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Mapping as _Mapping
-from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+from typing import ClassVar as _ClassVar, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -18,7 +17,7 @@ class CertificateIssued(_message.Message):
     set_version: int
     bitmap: bytes
     signature: bytes
-    def __init__(self, proposal: _Optional[_Union[_evaluations_pb2.EvaluationProposed, _Mapping]] = ..., approved: _Optional[bool] = ..., set_version: _Optional[int] = ..., bitmap: _Optional[bytes] = ..., signature: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, proposal: _Optional[_Union[_evaluations_pb2.EvaluationProposed, _Mapping]] = ..., approved: bool = ..., set_version: _Optional[int] = ..., bitmap: _Optional[bytes] = ..., signature: _Optional[bytes] = ...) -> None: ...
 
 class CertificatePosted(_message.Message):
     __slots__ = ("task_id", "attempt", "approved", "transaction_hash", "block_number", "gas_used", "operator")
@@ -36,7 +35,7 @@ class CertificatePosted(_message.Message):
     block_number: int
     gas_used: int
     operator: bytes
-    def __init__(self, task_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., approved: _Optional[bool] = ..., transaction_hash: _Optional[bytes] = ..., block_number: _Optional[int] = ..., gas_used: _Optional[int] = ..., operator: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., approved: bool = ..., transaction_hash: _Optional[bytes] = ..., block_number: _Optional[int] = ..., gas_used: _Optional[int] = ..., operator: _Optional[bytes] = ...) -> None: ...
 
 class CastVote(_message.Message):
     __slots__ = ("evaluation", "approved", "signature")
@@ -46,7 +45,7 @@ class CastVote(_message.Message):
     evaluation: _evaluations_pb2.Evaluation
     approved: bool
     signature: bytes
-    def __init__(self, evaluation: _Optional[_Union[_evaluations_pb2.Evaluation, _Mapping]] = ..., approved: _Optional[bool] = ..., signature: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, evaluation: _Optional[_Union[_evaluations_pb2.Evaluation, _Mapping]] = ..., approved: bool = ..., signature: _Optional[bytes] = ...) -> None: ...
 
 class ConflictFound(_message.Message):
     __slots__ = ("operator", "first", "second")

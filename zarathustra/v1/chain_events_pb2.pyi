@@ -1,7 +1,6 @@
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Mapping as _Mapping
-from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+from typing import ClassVar as _ClassVar, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -407,7 +406,7 @@ class DisputeResolved(_message.Message):
     IS_OVERTURNED_FIELD_NUMBER: _ClassVar[int]
     task_id: bytes
     is_overturned: bool
-    def __init__(self, task_id: _Optional[bytes] = ..., is_overturned: _Optional[bool] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[bytes] = ..., is_overturned: bool = ...) -> None: ...
 
 class ConflictProven(_message.Message):
     __slots__ = ("task_id", "attempt", "culprits", "amount")
@@ -499,7 +498,7 @@ class ProjectParams(_message.Message):
     dispute_blocks: int
     open_until: int
     owner_pays_misses: bool
-    def __init__(self, architecture_cid: _Optional[str] = ..., parameters_cid: _Optional[str] = ..., evaluator_cid: _Optional[str] = ..., metadata_cid: _Optional[str] = ..., token: _Optional[bytes] = ..., pool: _Optional[bytes] = ..., budget: _Optional[bytes] = ..., reward_rule: _Optional[int] = ..., max_reward: _Optional[bytes] = ..., reward_rate: _Optional[bytes] = ..., bond: _Optional[bytes] = ..., fee: _Optional[bytes] = ..., min_gain: _Optional[int] = ..., worse_tolerance: _Optional[int] = ..., tolerance: _Optional[int] = ..., rounds: _Optional[int] = ..., alpha_ppm: _Optional[int] = ..., quorum_bps: _Optional[int] = ..., seed_delay: _Optional[int] = ..., max_attempts: _Optional[int] = ..., attempt_blocks: _Optional[int] = ..., reveal_blocks: _Optional[int] = ..., dispute_blocks: _Optional[int] = ..., open_until: _Optional[int] = ..., owner_pays_misses: _Optional[bool] = ...) -> None: ...
+    def __init__(self, architecture_cid: _Optional[str] = ..., parameters_cid: _Optional[str] = ..., evaluator_cid: _Optional[str] = ..., metadata_cid: _Optional[str] = ..., token: _Optional[bytes] = ..., pool: _Optional[bytes] = ..., budget: _Optional[bytes] = ..., reward_rule: _Optional[int] = ..., max_reward: _Optional[bytes] = ..., reward_rate: _Optional[bytes] = ..., bond: _Optional[bytes] = ..., fee: _Optional[bytes] = ..., min_gain: _Optional[int] = ..., worse_tolerance: _Optional[int] = ..., tolerance: _Optional[int] = ..., rounds: _Optional[int] = ..., alpha_ppm: _Optional[int] = ..., quorum_bps: _Optional[int] = ..., seed_delay: _Optional[int] = ..., max_attempts: _Optional[int] = ..., attempt_blocks: _Optional[int] = ..., reveal_blocks: _Optional[int] = ..., dispute_blocks: _Optional[int] = ..., open_until: _Optional[int] = ..., owner_pays_misses: bool = ...) -> None: ...
 
 class MetadataChanged(_message.Message):
     __slots__ = ("project_id", "metadata_cid")
@@ -857,7 +856,7 @@ class ClaimEnded(_message.Message):
     outcome: int
     is_winner: bool
     lost: bytes
-    def __init__(self, project_id: _Optional[int] = ..., number: _Optional[int] = ..., author: _Optional[bytes] = ..., outcome: _Optional[int] = ..., is_winner: _Optional[bool] = ..., lost: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, project_id: _Optional[int] = ..., number: _Optional[int] = ..., author: _Optional[bytes] = ..., outcome: _Optional[int] = ..., is_winner: bool = ..., lost: _Optional[bytes] = ...) -> None: ...
 
 class ClaimRefunded(_message.Message):
     __slots__ = ("project_id", "number", "author", "amount")

@@ -1,8 +1,7 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from collections.abc import Iterable as _Iterable, Mapping as _Mapping
-from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -68,4 +67,4 @@ class Gain(_message.Message):
     is_limited: bool
     is_jackknife: bool
     is_plain: bool
-    def __init__(self, lower_bound: _Optional[int] = ..., other_bound: _Optional[int] = ..., is_approximate: _Optional[bool] = ..., is_limited: _Optional[bool] = ..., is_jackknife: _Optional[bool] = ..., is_plain: _Optional[bool] = ...) -> None: ...
+    def __init__(self, lower_bound: _Optional[int] = ..., other_bound: _Optional[int] = ..., is_approximate: bool = ..., is_limited: bool = ..., is_jackknife: bool = ..., is_plain: bool = ...) -> None: ...

@@ -1,9 +1,13 @@
 """Tests that the portal's wheel installs from its URL, and that its dependencies need no compiler."""
 
 import asyncio
+import inspect
+import io
+import re
 import subprocess
 import sys
-from importlib.metadata import Distribution
+import zipfile
+from importlib.metadata import Distribution, PathDistribution
 
 import pytest
 from aiohttp import web
@@ -11,7 +15,9 @@ from aiohttp.test_utils import TestServer as Server
 from packaging.requirements import Requirement
 
 from services.portal.client_wheel import DIST_INFO, WHEEL_PATH, ClientWheel, build_wheel
+from tests.kit.notebooks import NOTEBOOKS
 from zarathustra.starter_kit.install_source import parse_install_source
+from zarathustra.v1 import evaluator_pb2
 
 PLATFORMS = (
     "x86_64-pc-windows-msvc",
@@ -38,6 +44,17 @@ async def test_wheel_installs_from_its_url_without_the_services(tmp_path):
     assert not [one for one in files if one.startswith("zarathustra/network/") or one.endswith(".pyc")]
     assert required & {"aiokafka", "pyblst", "safe-pysha3", "torch", "web3", "zarathustra-avs"} == {"torch", "web3"}
     assert parse_install_source(installed.read_text("direct_url.json")) == url
+
+
+@pytest.mark.parametrize("notebook", NOTEBOOKS)
+def test_wheel_and_its_extras_accept_the_versions_of_a_notebook(notebook):
+    installed = dict(pin.split("==") for pin in NOTEBOOKS[notebook].pins)
+    metadata = PathDistribution(zipfile.Path(io.BytesIO(build_wheel()), f"{DIST_INFO}/"))
+    shared = [one for one in map(Requirement, metadata.requires) if one.name in installed]
+    assert {"numpy", "pandas", "protobuf", "pyarrow", "torch"} <= {one.name for one in shared}
+    assert [one for one in shared if installed[one.name] not in one.specifier] == []
+    (generated,) = re.findall(r"Protobuf Python Version: (\S+)", inspect.getsource(evaluator_pb2))
+    assert f"protobuf>={generated}" in metadata.requires  # the generated code refuses an older one
 
 
 @pytest.mark.slow  # needs PyPI

@@ -81,7 +81,7 @@ class Bonds:
     def reconcile(self, snapshot: Snapshot) -> None:
         """Bring a competition's loan in line with the chain."""
         known, own = self.get_loan(snapshot), self._context.list_own_claims(snapshot).values()
-        may_claim = snapshot.phase in ACCEPTING and not self._context.find_objection(snapshot)
+        may_claim = snapshot.phase in ACCEPTING and self._context.will_finish(snapshot)
         if (loan := derive_loan(known, own, snapshot.params.bond, may_claim=may_claim)) != known:
             self.save(loan)
         if loan.lost > known.lost:

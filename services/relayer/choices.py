@@ -6,7 +6,6 @@ from typing import Final
 from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.policy import decline
 from services.relayer.wallet import GAS
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import NO_ADMISSION, Phase
@@ -53,8 +52,8 @@ class Choices:
             raise Invalid(Reason.BAD_ARGUMENT, LATER_CHOICE)
         if not current.sequence or request.admission:
             await self._validate_code(snapshot, request)
-        if await self._context.chain.has_code(account):
-            raise decline("the relayer pays no gas for an account with code, such as a smart wallet")
+        digest = self._context.digests.choice(project_id, choice)
+        await self._context.require_consent(snapshot, account, digest, request.signature)
         return True
 
     async def _validate_code(self, snapshot: Snapshot, request: ChoiceRequest) -> None:

@@ -12,13 +12,14 @@ from zarathustra.chain.holdout import HoldoutReader, require_holdout
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
+from zarathustra.chain.wallets import rejects_signature, validate_receiver
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import Project, ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
-from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Digest, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import Metadata, parse_metadata
@@ -138,6 +139,14 @@ class Competitions:
         views = [ViewCall(holdout, "entryOf", (snapshot.project_id, *entry)) for entry in entries]
         answers = await fetch_views(self._rpc, snapshot.block_hash, views)
         return [view.parse(answer)[0] != 0 for view, answer in zip(views, answers, strict=True)]
+
+    async def validate_receiver(self, snapshot: Snapshot, wallet: Address) -> None:
+        await validate_receiver(self._rpc, self.deployment, snapshot.project_id, snapshot.params.token, wallet)
+
+    async def rejects_signature(self, snapshot: Snapshot, account: Address, digest: Digest, signature: bytes) -> bool:
+        """Return whether a smart account's code would make the contract reject a signature of the account's key."""
+        holdout = require_holdout(self.deployment, snapshot.project_id).address
+        return await rejects_signature(self._rpc, holdout, account, digest, signature)
 
     async def has_code(self, account: Address) -> bool:
         return bool(await fetch_code(self._rpc, account))

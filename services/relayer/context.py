@@ -12,10 +12,10 @@ from services.relayer.policy import Purpose, decline
 from services.relayer.settings import Settings
 from services.relayer.wallet import DAY, Wallet
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.competition import Claim
+from zarathustra.core.competition import Claim, Phase
 from zarathustra.core.competition.duties import CompetitionState, Duty, Role, list_duties
 from zarathustra.core.errors import Invalid, ZarathustraError
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Address, Digest, ProjectId
 from zarathustra.relaying.messages import Digests
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
@@ -51,12 +51,32 @@ class Context:
         return self.runtime.now_ms() // 1000
 
     def find_objection(self, snapshot: Snapshot) -> str:
-        """Return why the relayer does not serve a competition, or an empty string. Paid ones outlast its settings."""
-        if self.database.sum_payments(snapshot.project_id):
+        """Return why the relayer does not serve a competition, or an empty string.
+
+        Paid ones outlast its settings. In others, new settings only stop new entries, and so lapse at the deadline.
+        """
+        is_bound = snapshot.phase is not Phase.REGISTRATION and self._has_accepted(snapshot)
+        if is_bound or self.database.sum_payments(snapshot.project_id):
             return ""
         if not snapshot.has_prize and self.chain.terms.has_min_prize:
             return "the relayer serves a competition without a prize only if its host pays"
         return self.chain.terms.find_objection(snapshot.project, snapshot.competition)
+
+    def will_finish(self, snapshot: Snapshot) -> bool:
+        """Return whether the relayer sees a competition's entries through, even if it takes no new ones."""
+        return not self.find_objection(snapshot) or self._has_accepted(snapshot)
+
+    def _has_accepted(self, snapshot: Snapshot) -> bool:
+        query = (
+            "SELECT 1 FROM models WHERE project = ?1 UNION ALL SELECT 1 FROM entries WHERE project = ?1"
+            " UNION ALL SELECT 1 FROM choices WHERE project = ?1 LIMIT 1"
+        )
+        return self.database.read_row(query, snapshot.project_id) is not None
+
+    async def require_consent(self, snapshot: Snapshot, account: Address, digest: Digest, signature: bytes) -> None:
+        """Raise Invalid(RELAYER_DECLINED) if the contract would not take a smart account's signature."""
+        if await self.chain.rejects_signature(snapshot, account, digest, signature):
+            raise decline("this smart account's code rejects its key's signatures: enter with a plain account")
 
     def require_served(self, snapshot: Snapshot) -> None:
         """Raise Invalid(RELAYER_DECLINED) unless the relayer serves a competition."""

@@ -144,7 +144,7 @@ class Api:
             self._context.require_served(snapshot)
         entries = await self._relayer.list_entries(snapshot, account)
         nonce = await self._context.chain.fetch_withdrawal_nonce(snapshot, account)
-        withdrawal = self._relayer.withdrawals.get_state(snapshot, account)
+        withdrawal = await self._relayer.withdrawals.fetch_state(snapshot, account)
         return _respond(AccountStatus(entries, snapshot.params.token, nonce, *withdrawal))
 
     async def on_note(self, request: web.Request) -> web.Response:

@@ -150,8 +150,8 @@ class Intake:
         await self._registrations.require_entry(snapshot, model.account, model.commitment)
         # After the release, the entry's status shows either obstacle at once, and the relayer keeps trying.
         if model.is_early and snapshot.has_prize:
-            if await self._chain.has_code(model.account):
-                raise decline("the relayer lends no bond to an account with code, such as a smart wallet")
+            digest = self._context.digests.claim(model.project, model.commitment, model.min_gain)
+            await self._context.require_consent(snapshot, model.account, digest, model.signature)
             if shortage := await self._bonds.reserve(snapshot):
                 raise decline(shortage)
         if snapshot.has_prize and isinstance(architecture, OpenArchitecture):

@@ -6,20 +6,23 @@ from typing import Final
 
 from services.relayer.bonds import SHORT_OF_GAS, Bonds
 from services.relayer.claim_plan import Plan, Situation, list_beaten, plan_claim
-from services.relayer.competitions import Snapshot
+from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context
 from services.relayer.model import Model
 from services.relayer.models import UNSCORED, Models
 from services.relayer.policy import Purpose
 from services.relayer.wallet import GAS
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Claim
 from zarathustra.core.competition.duties import Step
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
 
 AUTHORS_FAULTS: Final = ("BadSignature", "NotRegistered")  # the contract's errors
 OUTDATED: Final = ("AlreadyClaimed", "NotBetter", "WrongPhase")  # the chain has moved on, which the next pass sees
+MAX_REVERTED: Final = 3  # in a competition; a smart account's code could pass each simulation, and then burn our gas
 
 
 class Lender:
@@ -31,6 +34,7 @@ class Lender:
         self._wallet = context.wallet
         self._models = models
         self._bonds = bonds
+        self._reverted = BoundedDict[ProjectId, int](MAX_CACHED)
         self._lock = asyncio.Lock()  # competitions share the limit, and the token's allowance
 
     async def step(self) -> None:
@@ -99,9 +103,9 @@ class Lender:
     async def _claim(self, snapshot: Snapshot, plan: Plan) -> None:
         """Send a claim. If its author makes it fail, postpone it, so that the next model gets the bond."""
         model = plan.model
-        if await self._chain.has_code(model.account):
-            # The contract would run that code, which could pass the simulation and then burn our gas.
-            self._models.postpone(snapshot, model, "its author's account has code, such as a smart wallet's")
+        reverted = self._reverted.get(model.project) or 0
+        if reverted >= MAX_REVERTED and await self._chain.has_code(model.account):
+            self._models.postpone(snapshot, model, "its author is a smart account, and too many such claims failed")
             return
         try:
             await self._send(snapshot, plan)
@@ -116,6 +120,7 @@ class Lender:
                 self._models.set_delay_reason(model, "the bond cannot be paid for now; its token may be paused")
                 await self._context.send_if_due(snapshot, "prolong")
                 raise
+            self._reverted[model.project] = reverted + bool(error.details.get("was_sent"))
             self._models.postpone(snapshot, model, "the contract rejected the claim, or it needs too much gas")
         else:
             loan = self._bonds.get_loan(snapshot)

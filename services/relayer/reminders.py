@@ -114,7 +114,7 @@ class Reminders:
             public = (await self._rankings.fetch_ranking(snapshot)).rows
             rows |= {row.account: row for row in public if row.score is not None}
         for account in waiting:
-            row, (state, _, payee) = rows.get(account), self._withdrawals.get_state(snapshot, account)
+            row, (state, _, payee) = rows.get(account), await self._withdrawals.fetch_state(snapshot, account)
             news = "you won" if row and row.is_winner else "the results"
             place = row.place if row and row.score is not None else None
             text = describe_result(row, len(rows), None if state is WithdrawalState.FAILED else payee)

@@ -19,7 +19,7 @@ from zarathustra.chain.contracts import COIN
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId
 from zarathustra.relaying.codec import decode, encode
@@ -67,7 +67,8 @@ class Withdrawals:
     async def accept(self, snapshot: Snapshot, request: WithdrawalRequest) -> None:
         """Keep a withdrawal until the prize is paid. It replaces the account's earlier one."""
         project_id, account = snapshot.project_id, request.account
-        self._context.require_served(snapshot)
+        if not self._context.will_finish(snapshot):
+            self._context.require_served(snapshot)
         terms = snapshot.params.token, request.to, request.nonce, request.expiry
         require_signer(account, self._context.digests.withdrawal(project_id, account, *terms), request.signature)
         if request.to == ZERO_ADDRESS or request.expiry <= snapshot.now:
@@ -75,6 +76,8 @@ class Withdrawals:
         if request.nonce != (nonce := await self._chain.fetch_withdrawal_nonce(snapshot, account)):
             raise Invalid(Reason.BAD_ARGUMENT, f"the account's next withdrawal nonce is {nonce}")
         await self._require_prospect(snapshot, account)
+        if not snapshot.phase.is_over:  # a winner sees at once if its transfer fails
+            await self._chain.validate_receiver(snapshot, request.to)
         self._save(project_id, account, request=encode(request))
 
     async def accept_payee(self, snapshot: Snapshot, request: PayeeRequest) -> None:
@@ -88,11 +91,15 @@ class Withdrawals:
         if snapshot.phase.is_over:
             raise Invalid(Reason.WRONG_PHASE, "too late to name a payee: the competition is over")
         await self._require_prospect(snapshot, account)
+        await self._chain.validate_receiver(snapshot, payee.address)
         current, known = await self._chain.holdout.fetch_payee(project_id, account), self._find_payee(snapshot, account)
         latest = known.payee if known and known.payee.sequence > current.sequence else current
         if payee != latest and payee.sequence <= latest.sequence:
             raise Invalid(Reason.BAD_ARGUMENT, f"a new payee needs a sequence number above {latest.sequence}")
         self._save(project_id, account, payee=encode(request))
+        if payee != latest and account in self._list_contenders(snapshot):  # the prize could be credited any moment
+            with suppress(Invalid, Retry):  # `step` tries again
+                await self.set_payee(snapshot, account)
 
     def _save(self, project_id: ProjectId, account: Address, *, request: str = "", payee: str = "") -> None:
         with self._database.transaction():
@@ -114,12 +121,16 @@ class Withdrawals:
         elif not self._models.select(snapshot.project_id, "account = ? LIMIT 1", account):
             raise decline("before the verdict, the relayer takes an address only together with an entry")
 
-    def get_state(self, snapshot: Snapshot, account: Address) -> tuple[WithdrawalState, str, Address | None]:
+    async def fetch_state(self, snapshot: Snapshot, account: Address) -> tuple[WithdrawalState, str, Address | None]:
         """Return the progress of an account's prize, an explanation, and the address that it goes to."""
         row, signed = self._find(snapshot, account), self._find_payee(snapshot, account)
         if row is None or (snapshot.phase.is_over and snapshot.winner != account):
             return WithdrawalState.NONE, "", None
-        to = signed.payee.address if signed else decode(WithdrawalRequest, row["request"]).to
+        current = await self._chain.holdout.fetch_payee(snapshot.project_id, account)
+        is_pending = signed and signed.payee.sequence > current.sequence and not snapshot.phase.is_over
+        to = signed.payee.address if signed and is_pending else current.address
+        if to == account and row["request"]:
+            to = decode(WithdrawalRequest, row["request"]).to
         return WithdrawalState(row["state"]), row["detail"], to
 
     def _find(self, snapshot: Snapshot, account: Address | None) -> Row | None:

@@ -313,10 +313,15 @@ export function sleep(milliseconds) {
   return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
 
+// Return whether the user has rejected a request in the wallet.
+export function isRejection(error) {
+  return error.code === REJECTED || Boolean(error.walk?.((cause) => cause.code === REJECTED));
+}
+
 // Return a message for an error of the wallet, a contract or this script.
 export function explain(error) {
   const find = (test) => (error.walk ? error.walk(test) : test(error) && error);
-  if (find((cause) => cause.code === REJECTED)) return "You rejected the request in your wallet, so it was not sent.";
+  if (isRejection(error)) return "You rejected the request in your wallet, so it was not sent.";
   if (find((cause) => cause instanceof InsufficientFundsError)) return "Your account has too little ETH for this.";
   if (find((cause) => cause instanceof HttpRequestError)) {
     return "The network's Ethereum node does not respond to this browser. Try again, or use the command line.";

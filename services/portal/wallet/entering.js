@@ -4,6 +4,7 @@ import { explain } from "./chain.js";
 import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
 import { connectRelayers, Leaver } from "./leaving.js";
 import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
+import { preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
@@ -81,7 +82,10 @@ async function leaveModel(session, { relayer, releaseKey }, project, entry, mode
   if (!releaseKey) return leaveUnencrypted(session, relayer, project, entry, model).then(() => []);
   const [warnings, payee] = [new Set(), project.maxReward ? session.wallet.account : undefined];
   const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn: (text) => warnings.add(text) });
-  await leaver.leave(await connectRelayers(session, project));
+  const relayers = await connectRelayers(session, project);
+  const confirmPayee = await preparePayee(session.wallet, relayers, project, payee);
+  await leaver.leave(relayers);
+  await confirmPayee();
   return warnings;
 }
 

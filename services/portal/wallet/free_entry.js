@@ -4,6 +4,7 @@ import { keccak256, zeroHash } from "viem";
 import { explain } from "./chain.js";
 import { connectRelayers, Leaver, requireOffer } from "./leaving.js";
 import { computeCid } from "./parameters.js";
+import { preparePayee } from "./payee.js";
 import { registerByInvitation, registerOpenly } from "./registrar.js";
 import { deriveSalt } from "./secrets.js";
 import { buildEntry, buildTicket } from "./tickets.js";
@@ -20,6 +21,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   if (phase !== REGISTRATION) throw new Error("It is too late: this competition takes no more entries.");
   const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
   requireOffer(relayers[0]); // by invitation, registering would take the slot of an entry that relayers do have
+  const confirmPayee = await preparePayee(wallet, relayers, project, payee);
   const isProvisional = deadline - (await wallet.fetchTime()) < LATE_SECONDS;
   const salt = deriveSalt(key, wallet.chainId, project.market.address, project.id, cid);
   const entry = buildEntry(buildTicket(wallet, project, cid, salt));
@@ -52,6 +54,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   if (payee && !project.market.hasPayerClaims) {
     warn("Keep your backup until the prize has arrived. On this market, anybody can have it paid to your account instead of your wallet.");
   }
+  await confirmPayee();
   return isProvisional;
 }
 

@@ -42,7 +42,6 @@ export class Leaver {
     const errors = [];
     for (const relayer of relayers.filter((one) => !this.holders.has(one))) {
       if (this.holders.size < WANTED_RELAYERS) await this.supply(relayer).catch((error) => errors.push(error));
-      if (!this.holders.has(relayer)) await this.#updatePayee(relayer).catch(() => {});
     }
     if (!this.holders.size) throw errors[0];
     if (this.holders.size < Math.min(WANTED_RELAYERS, relayers[0].wallet.relayerUrls.length)) {
@@ -93,11 +92,5 @@ export class Leaver {
       throw known && !isSame ? new Error(`A relayer still pays ${known}. ${explain(error)}`) : error;
     }
     if (known && !isSame) warn(`This address replaces ${known} for all of this account's entries in the competition.`);
-  }
-
-  // A relayer that holds only earlier entries must not pay an old wallet.
-  async #updatePayee(relayer) {
-    const { payee } = await relayer.fetchStatus(this.project);
-    if (payee && this.payee && payee.toLowerCase() !== this.payee.toLowerCase()) await relayer.sendPrizeTo(this.project, this.payee);
   }
 }

@@ -2,7 +2,7 @@
 // value that moves money comes from the chain, and the chain confirms the result.
 import { getAddress } from "viem";
 
-import { sleep } from "./chain.js";
+import { isRejection, sleep } from "./chain.js";
 import { parseRecipient } from "./payments.js";
 import { fetchJson, uploadFile } from "./requests.js";
 
@@ -138,14 +138,25 @@ export async function withdrawForFree(session, options) {
   const amount = project.currency.format(credit);
   const details = { text: `A relayer sends ${amount}, and pays the network fee.`, value: wallet.account, button: "Withdraw" };
   const to = await dialog.askForText("Send to", details, parseRecipient);
-  const relayer = await Relayer.connect(session, options.relayer);
-  await relayer.authorizeWithdrawal(project, to);
-  await relayer.waitFor(async () => {
-    if ((await fetchCredit()) < credit) return true;
-    const status = await relayer.fetchStatus(project);
-    if (status.withdrawal === "failed") throw new Error(`The relayer could not send it: ${status.withdrawal_detail}`);
-  });
-  return { text: `${amount} was sent to ${to}.` };
+  const [isSent, errors] = [async () => (await fetchCredit()) < credit, []];
+  const request = async (url) => {
+    const relayer = await Relayer.connect(session, url);
+    await relayer.authorizeWithdrawal(project, to);
+    await relayer.waitFor(async () => {
+      if (await isSent()) return true;
+      const status = await relayer.fetchStatus(project);
+      if (status.withdrawal === "failed") throw new Error(`The relayer could not send it: ${status.withdrawal_detail}`);
+    });
+  };
+  for (const url of new Set([options.relayer, ...wallet.relayerUrls].map((one) => one.replace(/\/+$/, "")))) {
+    await request(url).catch((error) => {
+      if (isRejection(error)) throw error;
+      errors.push(error);
+    });
+    if (await isSent()) return { text: `${amount} was sent to ${to}.` };
+    dialog.throwIfClosed();
+  }
+  throw errors[0];
 }
 
 export async function setName(session, options) {

@@ -134,7 +134,7 @@ function describeResult(payee, account, isProvisional) {
     payee?.toLowerCase() === account && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
   ].filter(Boolean);
   const prize = payee ? ` If it wins, the prize goes to ${payee}.` : "";
-  return [`Your entry counts${duties.length ? "" : ", and you do not have to come back"}.${prize}`, ...duties].join(" ");
+  return [`Your entry counts${duties.length ? "" : ", and you do not have to come back, as long as one of its relayers is honest and keeps running"}.${prize}`, ...duties].join(" ");
 }
 
 // Shows one submission's progress and result. It stands in for the wallet's dialog, but cannot be closed halfway.

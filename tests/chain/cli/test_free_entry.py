@@ -143,7 +143,7 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     assert "--pay-to YOUR_WALLET" in network.read_brief()
     entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET} --note '60 trees'")
     assert f"prize goes to {WALLET}" in entered
-    assert entered.endswith("You do not have to come back.")
+    assert "You do not have to come back, as long as" in entered
     assert "warning" not in entered
     assert "You do not have to come back" in await run("ada", "submission list")
     assert "at most 200" in await run("ada", f"submission submit 1 poor.txt --note {'x' * 201}", status=1)
@@ -179,7 +179,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
     )
     assert "add --join CODE" in await run("ada", "submission submit 1 good.txt", status=1)
     entered = await run("ada", f"submission submit 1 good.txt --join {ada} --name Ada")
-    assert entered.endswith("You do not have to come back.")
+    assert "You do not have to come back, as long as" in entered
     assert "bond" not in entered
     assert "warning" not in entered
     assert "has used this join code" in await run("bob", f"submission submit 1 good.txt --join {ada}", status=1)

@@ -47,8 +47,8 @@ def entry_options(command: F) -> F:
         "wallet",
         type=ADDRESS,
         metavar="WALLET",
-        help="Leave the entry with relayers, encrypted until the test set is released, so that you never have to come "
-        "back. If it wins, the prize arrives at the address WALLET.",
+        help="Leave the entry with relayers, encrypted until the test set is released, so that they can claim for you. "
+        "If it wins, the prize arrives at the address WALLET. Later entries keep that wallet.",
     )
     @click.option("--join", "join_code", metavar="CODE", help="Your join code, for your first entry by invitation.")
     @payer_option

@@ -131,7 +131,8 @@ _HELD_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         **_FREE_STAGES,
         Stage.REGISTERED: (
             "Your entry is registered in project {project}, and the relayer has it. If it wins, the relayer claims the "
-            "prize and sends it to your address. You do not have to come back."
+            "prize and sends it to your address. You do not have to come back, as long as one of your relayers is "
+            "honest and keeps running."
         ),
         Stage.STANDING_BY: (
             "The relayer has scored your entry, but there is a better claim in project {project}. It claims for you "
@@ -159,7 +160,7 @@ _CLASS_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
 )
 _HELD_IN_CLASS: Final = (
     "Your entry is registered in project {project}, and the relayer has it. It is ranked once the test set is "
-    "released. You do not have to come back."
+    "released. You do not have to come back, as long as one of your relayers keeps running."
 )
 _WON_FOR_PAYEE: Final = (
     "You won project {project}. The prize is credited to {payee}, and a relayer sends it there. If it does not arrive, "

@@ -11,6 +11,7 @@ from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.tokens import TokenContract
+from zarathustra.chain.wallets import is_dead_end
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
@@ -29,6 +30,7 @@ from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of, si
 
 TRANSACTION_GAS: Final = 100_000  # a registration or a withdrawal, with a margin
 CONFIRMATION_SECONDS: Final = 300.0  # for a relayer's transaction to be mined
+FAILOVER_SECONDS: Final = 90.0  # for the same, before the next relayer is asked too
 
 
 async def needs_relayer(client: Client) -> bool:
@@ -63,8 +65,7 @@ async def set_display_name(client: Client, name: str, *, members: Sequence[str] 
 
 def validate_recipient(reader: Reader, to: Address) -> None:
     """Raise Invalid(BAD_ARGUMENT) if money sent to an address would be lost for certain."""
-    markets = [market.address for market in reader.deployment.markets.values()]
-    if to in (ZERO_ADDRESS, *markets, *reader.network.tokens.values()):
+    if is_dead_end(reader.deployment, to) or to in reader.network.tokens.values():
         raise Invalid(Reason.BAD_ARGUMENT, "this is the zero address or a contract's, not a wallet's")
 
 
@@ -162,19 +163,27 @@ async def _withdraw_prize(client: Client, token: Address, to: Address, credit: W
             Reason.LOW_BALANCE, "this account has no ETH for gas, and relayers send only competitions' prizes"
         )
 
-    async def request(relayer: RelayerClient) -> RelayerClient:
-        await authorize_withdrawal(client, relayer, project_id, to)
-        return relayer
+    relayers = await list_relayers_of(reader.network, project_id)
 
-    relayer = await try_relayers(await list_relayers_of(reader.network, project_id), request)
-    for _ in range(int(CONFIRMATION_SECONDS / POLL_SECONDS)):
-        if (left := await reader.market.fetch_credit(client.address, token)) < credit:
-            return Wei(credit - left)
-        status = await relayer.fetch_status(project_id, client.address)
-        if status.withdrawal is WithdrawalState.FAILED:
-            raise Invalid(Reason.RELAYER_DECLINED, f"the relayer did not send the prize: {status.withdrawal_detail}")
-        await asyncio.sleep(POLL_SECONDS)
-    raise Retry(Reason.RELAYER_FAILED, "the relayer has not sent the prize yet", relayer=relayer.url)
+    async def fetch_sent() -> Wei:
+        return Wei(max(0, credit - await reader.market.fetch_credit(client.address, token)))
+
+    async def request(relayer: RelayerClient) -> Wei:
+        if sent := await fetch_sent():  # an earlier relayer was only slow
+            return sent
+        await authorize_withdrawal(client, relayer, project_id, to)
+        seconds = CONFIRMATION_SECONDS if relayer is relayers[-1] else min(FAILOVER_SECONDS, CONFIRMATION_SECONDS)
+        for _ in range(int(seconds / POLL_SECONDS)):
+            status = await relayer.fetch_status(project_id, client.address)
+            if sent := await fetch_sent():
+                return sent
+            if status.withdrawal is WithdrawalState.FAILED:
+                why = f"the relayer did not send the prize: {status.withdrawal_detail}"
+                raise Invalid(Reason.RELAYER_DECLINED, why)
+            await asyncio.sleep(POLL_SECONDS)
+        raise Retry(Reason.RELAYER_FAILED, "the relayer has not sent the prize yet", relayer=relayer.url)
+
+    return await try_relayers(relayers, request)
 
 
 async def _iter_won_competitions(reader: Reader, account: Address, token: Address) -> AsyncIterator[ProjectId]:

@@ -180,7 +180,7 @@ class ProjectHandle:
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
                 model unencrypted. You must then trust it: it could register a copy of the model and take the prize.
             pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
-                any prize there, so you never have to come back. The result's `status` confirms that.
+                any prize there. Later entries keep it. The result's `status` says whether you must come back.
             join: Your join code, for your first entry in a competition by invitation.
             note: A public line of at most 200 characters, which `list_entries` and the portal show with the entry.
 

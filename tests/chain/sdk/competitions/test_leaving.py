@@ -1,27 +1,25 @@
 """Tests that an entry is paid if its author or one of two relayers is honest, and that its status is never stale."""
 
 import json
-from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack
-from dataclasses import dataclass, replace
-from typing import Any
+from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-import pytest_asyncio
 
 from services.relayer import scoring
 from tests.kit.chain.anvil import mine
-from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest, prepare_contest
-from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket
+from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS
+from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER
 from tests.kit.entrants import Entrants
-from tests.kit.relayer import RunningRelayer, add_release_key, release_with_real_check, run_relayer
+from tests.kit.relayed_world import PAY_TO, WALLET, on_both_markets
+from tests.kit.relayed_world import world as world  # noqa: PLC0414
+from tests.kit.relayer import RunningRelayer, release_with_real_check
 from tests.kit.scoring.artefacts import square_parameters
 from tests.kit.scoring.holdout import TEST_SET
-from zarathustra.chain.contract_releases import FOURTH, NEWEST
+from zarathustra.chain.contract_releases import FOURTH
 from zarathustra.cli.context import Steps
 from zarathustra.cli.contributor.competition import register_model
-from zarathustra.core.competition import Payee, Phase, Stage
+from zarathustra.core.competition import Payee, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.formats.release_key import find_private_key
@@ -32,62 +30,10 @@ from zarathustra.sdk.competitions.entrant import registrar
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
 from zarathustra.sdk.competitions.entrant.leaving import fetch_relayed_position
 from zarathustra.sdk.competitions.entrant.refunds import refund_bonds
-from zarathustra.sdk.competitions.entrant.registration import EntryOptions
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, choose_payer, register
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
-from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
-
-WALLET = b"\x77" * 20
-PAY_TO = {"pay_to": WALLET, "must_encrypt": True}
-on_both_markets = pytest.mark.parametrize("market", [NEWEST, FOURTH], ids=["newest", "0.4.0"], indirect=True)
-
-
-@dataclass
-class World:
-    """A competition whose relayers claim and reveal only when the test lets them work."""
-
-    contest: Contest
-    stack: AsyncExitStack
-    started: int = 0
-
-    async def start_relayer(self, **changes: Any) -> RunningRelayer:
-        self.started += 1
-        own = {
-            "key": EcdsaSecretKey.from_int(0x7E00 + self.started),
-            "data_dir": self.contest.folder / f"relayer {self.started}",
-        }
-        return await self.stack.enter_async_context(run_relayer(self.contest, **(own | changes)))
-
-    def list_on_network(self, *relayers: RunningRelayer) -> Entrants:
-        return Entrants(self.contest, [one.url for one in relayers], relayers)
-
-    async def finish(self, honest: RunningRelayer) -> None:
-        """Close the claims, and skip every turn that the honest relayer does not take."""
-        contest = self.contest
-        await honest.work()
-        await contest.end_claims()
-        while not (await contest.fetch()).phase.is_over:
-            await honest.work()
-            await (contest.skip() if (await contest.fetch()).phase is Phase.TURN else self.verify())
-        await honest.work()
-
-    async def verify(self) -> None:
-        await self.contest.verify()
-        await self.contest.keep("settle")
-
-    async def is_paid(self, wallet: bytes = WALLET) -> bool:
-        return await self.contest.reader.market.fetch_balance(wallet) >= PRIZE_TERMS.guaranteed
-
-
-@pytest_asyncio.fixture
-async def world(market: TestMarket, tmp_path, monkeypatch, request) -> AsyncIterator[World]:
-    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    monkeypatch.setattr(registrar, "POLL_SECONDS", 0.05)
-    async with prepare_contest(market, tmp_path) as prepared, AsyncExitStack() as stack:
-        contest = replace(prepared, artefacts=PRIZE_ARTEFACTS)
-        contest = contest if hasattr(request, "param") else add_release_key(contest)
-        yield World(await contest.publish(PRIZE_TERMS), stack)
 
 
 async def claim_falsely(relayer: RunningRelayer, error: int = 1) -> None:
@@ -164,7 +110,8 @@ async def test_entry_and_latest_wallet_are_sent_again_after_a_lost_disk(world):
 async def test_entrant_is_not_reassured_by_a_relayer_that_is_down_or_lacks_the_latest_entry(world):
     entrants = world.list_on_network(await world.start_relayer())
     await entrants.enter(0, GOOD, **PAY_TO)
-    await entrants.enter(0, BEST)
+    choose_payer(entrants.open(0), world.contest.tickets(0), 1, is_free=False)
+    await register(entrants.open(0), world.contest.tickets(0), 1, BEST)
     assert not (await entrants.resume(0)).is_held
     await entrants.enter(0, BEST, **PAY_TO)
     assert (await entrants.resume(0)).is_held
@@ -259,7 +206,7 @@ async def test_entry_shortly_before_the_deadline_is_called_safe_only_once_it_is_
     for position in (await entrants.resume(0), await fetch_relayed_position(*place)):
         assert ("not final yet" in position.status, "have to come back" in position.status) == (True, False)
     await mine(contest.market.rpc, 64)
-    assert (await entrants.resume(0)).status.endswith("You do not have to come back.")
+    assert "You do not have to come back" in (await entrants.resume(0)).status
 
 
 async def test_refused_repeat_keeps_the_ticket_that_an_earlier_relayer_may_still_register(world, monkeypatch):

@@ -47,6 +47,8 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
         ada, bob = await invite(replace(contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 2)
         await scene.visitor.open("/projects/1/enter")
         await submit("typing error", payee=MISTYPED)
+        await market.rpc.call("anvil_setCode", rejecting := "0x" + "79" * 20, "0x5f5ffd")
+        await submit("it rejects ETH", payee=rejecting, joinCode=ada.code)
         await submit(WALLET, is_done=True, joinCode=ada.code)
         secret = (await scene.download("Download the backup")).read_text().split()[-1]
         account = compute_address(parse_secret(secret))

@@ -20,9 +20,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.release_key import encrypt_entry
-from zarathustra.sdk.accounts.gasless import authorize_withdrawal
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
+from zarathustra.sdk.competitions.entrant.payee import needs_withdrawal, send_payee
 from zarathustra.sdk.competitions.entrant.positions import Entries, Position, add_holders, fetch_entries
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.entrant.relayer_views import (
@@ -43,10 +43,6 @@ FINALITY_SECONDS: Final = 20 * 60  # three epochs of Ethereum
 OWNER_WARNING: Final = (
     "The competition's owner runs the relayer {url}. It has the key to your entry, so it can read the entry before "
     "the deadline, and could register a copy."
-)
-KEY_WARNING: Final = (
-    "Keep your account's secret key until the prize has arrived. With contracts or a relayer of 0.4.0, anybody can "
-    "have a prize paid to your account instead of your wallet."
 )
 
 
@@ -76,23 +72,20 @@ class Leaver:
 
     async def sign_payee(self, view: RelayerView, *, is_new: bool = False) -> None:
         """Tell a relayer where to send the prize, if the entrant has named a wallet that the relayer lacks."""
-        payee, project_id = self.choice.payee, self.entries.project_id
+        payee = self.choice.payee
         if payee is None or (view.pays(payee.address) and not is_new):
             return
-        if view.is_legacy or not self.client.reader.deployment.get_release(project_id).has_payer_claims:
-            await authorize_withdrawal(self.client, view.client, project_id, payee.address)
-            self.notify(build_warning(KEY_WARNING))
-            return
-        try:
-            await (await sign_in(self.client, view.client)).set_payee(project_id, payee.address, payee.sequence)
-        except Invalid as error:
-            now = await view.refresh()  # a teammate may have named a wallet since
-            if now.pays(payee.address):
+        other = view.status.payee if view.status.payee != payee.address else None
+        # A withdrawal has no sequence number, so signing an old wish again would undo another machine's change.
+        if not other or self.choice.is_changing_payee or not needs_withdrawal(self.client, view):
+            try:
+                await send_payee(self.client, view, payee, self.notify)
+            except Invalid as error:
+                if error.reason is not Reason.BAD_ARGUMENT or not other:
+                    raise
+            else:
                 return
-            if error.reason is Reason.BAD_ARGUMENT and now.status.payee:
-                text = f"Another machine has named the wallet {format_address(now.status.payee)} for your prize."
-                self.notify(build_warning(text))
-            raise
+        self.notify(build_warning(f"Another machine has named the wallet {format_address(other)} for your prize."))
 
     async def put_unencrypted(self, view: RelayerView, ticket: Ticket, min_gain: Micro) -> None:
         """Send a model with its salt, and with permission to claim any gain of at least `min_gain`."""
@@ -185,7 +178,7 @@ async def confirm_left(
     reader: Reader, position: Position, views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries
 ) -> Position:
     """Add to a position before the release whether the entrant can stay away."""
-    urls = _list_holders(views, choice, entries)
+    urls = [] if choice.is_changing_payee else _list_holders(views, choice, entries)
     return replace(add_holders(position, urls), is_provisional=bool(urls) and await _is_provisional(reader, entries))
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
-from zarathustra.core.competition import Competition, Payee, Phase
+from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
@@ -19,10 +19,11 @@ from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
-from zarathustra.sdk.competitions.entrant.joining import choose_sequence, fetch_admission
+from zarathustra.sdk.competitions.entrant.joining import fetch_admission
 from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_release_key
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_intact
 from zarathustra.sdk.competitions.entrant.notes import send_note
+from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
@@ -59,7 +60,7 @@ class EntryOptions:
     `note` is a public line of text about this entry.
 
     With `pay_to`, relayers get the model now, encrypted, and send any prize to that wallet. Where encryption is not
-    possible, one relayer gets the model as it is, unless `must_encrypt` is set.
+    possible, one relayer gets the model as it is, unless `must_encrypt` is set. Later entries keep that wallet.
     """
 
     is_free: bool | None = None
@@ -139,6 +140,8 @@ async def enter_competition(
     )
     competition = await reader.holdout.fetch_competition(project_id)
     await _validate_options(client, project_id, competition, file.load(), options)
+    wallet = PrizeWallet(client, file, project_id, notify)
+    await wallet.save(options.pay_to)
     await _save_options(client, file, project_id, competition, compute_cid(model), options)
     ticket = await register(client, tickets, project_id, model, notify=notify)
     choice, is_open = file.load(), competition.phase is Phase.REGISTRATION
@@ -159,6 +162,8 @@ async def enter_competition(
     try:
         if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
             entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, ticket))
+        if options.pay_to is not None:
+            await wallet.confirm(may_pay=not options.is_free)
     except ZarathustraError:
         await subscribe()  # this entrant must come back, so it needs the reminders most
         raise
@@ -224,17 +229,12 @@ async def _save_options(
         is_served and not options.is_private,
         (await reader.market.fetch_stored_project(project_id)).max_reward > 0,
     )
-    is_encrypted = (options.pay_to is not None if has_prize else is_ranked) and await _can_encrypt(client, project_id)
-    payee = known.payee
-    if options.pay_to is not None and has_prize:
-        latest = (await reader.holdout.fetch_payee(project_id, client.address)).sequence
-        payee = Payee(options.pay_to, choose_sequence(max(latest, payee.sequence if payee else 0)))
+    is_encrypted = (known.payee is not None if has_prize else is_ranked) and await _can_encrypt(client, project_id)
     file.update(
         is_free=is_free,
         is_ranked=known.is_ranked or is_ranked,
         private=_remove(known.private, cid) + (cid,) * options.is_private,
         encrypted=(*_remove(known.encrypted, cid), cid) if is_encrypted or cid in known.encrypted else known.encrypted,
-        payee=payee,
         join_code=options.join_code or known.join_code,
     )
 

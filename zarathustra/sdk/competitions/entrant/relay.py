@@ -27,6 +27,7 @@ from zarathustra.sdk.accounts.gasless import needs_relayer
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.leaving import Leaver, confirm_left
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
+from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
 from zarathustra.sdk.competitions.entrant.positions import Entries, Position, add_holders, require_ticket
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.entrant.relayer_views import (
@@ -63,6 +64,7 @@ class Relay:
         self._sent_at = -inf
         self._next_request = 0.0
         self._requests = 0
+        self._next_wallet_check = 0.0
 
     @property
     def choice(self) -> RelayerChoice:
@@ -94,6 +96,7 @@ class Relay:
 
     async def attend(self, entries: Entries, position: Position) -> Position:
         """Send the relayers what they lack, and add their responses to a position. `require_progress` raises errors."""
+        await self._resume_wallet(position)
         choice = self.choice
         if position.claim is None:
             position = replace(
@@ -126,6 +129,13 @@ class Relay:
     def expects_claim(self, position: Position) -> bool:
         """Return whether a relayer got the model so recently that its claim is worth waiting for."""
         return position.stage is Stage.RELAYED and asyncio.get_running_loop().time() < self._sent_at + PATIENCE_SECONDS
+
+    async def _resume_wallet(self, position: Position) -> None:
+        now = asyncio.get_running_loop().time()
+        if now >= self._next_wallet_check and (position.claim or self.choice.is_changing_payee):
+            wallet = PrizeWallet(self._client, self._file, self._project_id, self._notify)
+            await wallet.resume(has_claim=position.claim is not None)
+            self._next_wallet_check = asyncio.get_running_loop().time() + MAX_PAUSE_SECONDS
 
     def _depends_on_relayers(self, position: Position) -> bool:
         if position.stage is Stage.REGISTERED:

@@ -19,8 +19,8 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 
-FORMAT: Final = "relayer-choice/2"
-READABLE_FORMATS: Final = ("relayer-choice/1", FORMAT)  # the first lacks the fields after `left`
+FORMAT: Final = "relayer-choice/3"
+READABLE_FORMATS: Final = ("relayer-choice/1", "relayer-choice/2", FORMAT)  # each adds fields
 MAX_BYTES: Final = 1 << 20
 
 
@@ -39,6 +39,7 @@ class RelayerChoice:
         join_code: The account's code for a competition by invitation.
         pinned: The commitments that the account has chosen there, which later entries do not replace.
         pending: The commitment that is about to get a slot there. Other unregistered tickets have lost theirs.
+        is_changing_payee: Whether `payee` replaces a wallet that could still get the prize.
     """
 
     is_free: bool = False
@@ -52,6 +53,7 @@ class RelayerChoice:
     pinned: tuple[bytes, ...] = ()
     pending: bytes | None = None
     format: str = FORMAT
+    is_changing_payee: bool = False
 
     @property
     def has_left(self) -> bool:

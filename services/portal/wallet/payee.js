@@ -1,0 +1,56 @@
+// The wallet for a prize: checks it, and confirms a change, as zarathustra/chain/wallets.py and
+// zarathustra/sdk/competitions/entrant/payee.py do.
+import { encodeFunctionData, erc20Abi, zeroAddress, zeroHash } from "viem";
+
+import { explain } from "./chain.js";
+import { openStorage } from "./tickets.js";
+
+const RESERVED = /^0x0{36}/; // precompiles, and burn addresses
+const FAILED = /revert|out ?of ?gas|opcode|invalid ?jump|stack ?(under|over)flow|evm error/i;
+
+const isSame = (one, other) => one.toLowerCase() === other.toLowerCase();
+
+// Throw if a project's market could not pay `payee` now, or the money would be lost.
+async function validateReceiver({ client }, { market, token }, payee) {
+  const simulate = (call) =>
+    client.request({ method: "eth_call", params: [{ from: market.address, ...call }, "latest"] }, { retryCount: 0 }).catch((error) => {
+      if (!FAILED.test(error.details ?? error.message)) throw error;
+    });
+  const callToken = (to, functionName, ...args) => simulate({ to, data: encodeFunctionData({ abi: erc20Abi, functionName, args }) });
+  const canPay = async (to) => ![undefined, zeroHash].includes(await callToken(token, "transfer", to, 1n));
+  const refuse = (why) => new Error(`${payee} cannot receive the prize: ${why}.`);
+  const isToken = Number(await callToken(payee, "decimals")) > 0 && (await callToken(payee, "totalSupply"))?.length > 2;
+  if (RESERVED.test(payee) || isToken) throw refuse("it is a contract's address or a burn address, not a wallet's");
+  if (token === zeroAddress) {
+    if (!(await simulate({ to: payee, value: "0x1" }))) throw refuse("it rejects ETH");
+  } else if (!(await canPay(payee)) && (await canPay(market.address))) {
+    throw refuse("the prize's token blocks it"); // a paused token pays nobody
+  }
+}
+
+// Call this before an entry. The returned function, for after it, throws if any relayer may still pay another wallet.
+export async function preparePayee(wallet, relayers, project, payee) {
+  if (!payee) return async () => {};
+  await validateReceiver(wallet, project, payee);
+  // The storage lists every wallet that a relayer may have, so that repeating a failed change cannot hide the failure.
+  const [storage, key] = [openStorage(), `payees-${wallet.chainId}-${project.market.address}-${project.id}-${wallet.account}`];
+  const statuses = await Promise.all(relayers.map((relayer) => relayer.fetchStatus(project).catch(() => ({}))));
+  const named = [payee, ...(storage.getItem(key)?.split(" ") ?? []), ...statuses.flatMap((status) => status.payee ?? [])];
+  const wallets = [...new Set(named.map((one) => String(one).toLowerCase()))];
+  storage.setItem(key, wallets.join(" "));
+  return async () => {
+    if (wallets.length === 1) return;
+    const results = await Promise.allSettled(relayers.map((relayer) => replacePayee(relayer, project, payee)));
+    const error = results.find(({ reason }) => reason)?.reason;
+    if (error || relayers.length < wallet.relayerUrls.length) {
+      const why = error ? explain(error) : "A relayer does not respond.";
+      throw new Error(`Your entry is stored, but its prize may still go to your earlier address. ${why} Submit it again later.`);
+    }
+    storage.setItem(key, payee);
+  };
+}
+
+async function replacePayee(relayer, project, payee) {
+  const { payee: known, withdrawal } = await relayer.fetchStatus(project);
+  if (known ? !isSame(known, payee) : withdrawal !== "none") await relayer.sendPrizeTo(project, payee);
+}

@@ -1,0 +1,190 @@
+"""The wallet for an entrant's prize: checks it, gives it to relayers, and confirms that a change has taken effect.
+
+Relayers keep a signed payee off chain until its account has a claim. Until then, any of them could still pay the old
+wallet, so a change needs them all. From then on, only the chain's payee counts.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.wallets import validate_receiver
+from zarathustra.core.competition import ClaimStatus, Payee, Phase
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.responses import WithdrawalState
+from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
+from zarathustra.sdk.competitions.entrant.joining import choose_sequence
+from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
+from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetch_views
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers, sign_in
+from zarathustra.sdk.submissions.retrying import Notify, build_warning
+
+KEY_WARNING: Final = (
+    "Keep your account's secret key until the prize has arrived. With contracts or a relayer of 0.4.0, anybody can "
+    "have a prize paid to your account instead of your wallet."
+)
+
+
+@dataclass(frozen=True)
+class PrizeWallet:
+    """One account's wallet in one competition. Every method is safe to repeat."""
+
+    client: Client
+    file: ChoiceFile
+    project_id: ProjectId
+    notify: Notify
+
+    async def save(self, wallet: Address | None) -> None:
+        """Record the wallet that the entrant has named, if any. Raises Invalid if the prize cannot go there."""
+        if wallet is None:
+            return
+        reader = self.client.reader
+        project = await reader.market.fetch_stored_project(self.project_id)
+        if not project.max_reward or await self._is_settled(wallet):
+            return
+        await validate_receiver(reader.rpc, reader.deployment, self.project_id, project.token, wallet)
+        choice, current = self.file.load(), await self._fetch_current()
+        known = [one for one in (choice.payee, current) if one and one.sequence]
+        is_change = choice.is_changing_payee or await self._may_replace(wallet, known)
+        if is_change or current != choice.payee:
+            sequence = choose_sequence(max((one.sequence for one in known), default=0))
+            self.file.update(payee=Payee(wallet, sequence), is_changing_payee=is_change)
+
+    async def confirm(self, *, may_pay: bool, should_wait: bool = True) -> None:
+        """Put a changed or late wallet into effect, or raise. With `may_pay`, the account's own ETH is a fallback."""
+        choice, competition = self.file.load(), await self.client.reader.holdout.fetch_competition(self.project_id)
+        if (payee := choice.payee) is None or not (choice.is_changing_payee or competition.is_released):
+            return
+        try:
+            if await self._fetch_current() != payee and not await self._is_settled(payee.address):
+                await self._put_into_effect(payee, may_pay=may_pay, should_wait=should_wait)
+        except ZarathustraError as error:
+            kind = Retry if isinstance(error, Retry) else Invalid
+            why = f"your entry stands, but its prize may not go to {format_address(payee.address)}: {error.message}"
+            failure = kind(error.reason, why, **error.details)
+            alternative = f" With a little ETH for gas at {format_address(self.client.address)}, it needs no relayer."
+            failure.add_note("Repeat this command until it succeeds." + alternative * self._has_payees)
+            raise failure from error
+        if self.file.load().payee == payee:
+            self.file.update(is_changing_payee=False)
+
+    async def resume(self, *, has_claim: bool) -> None:
+        """Go on with an unfinished change, also one that relayers took but never sent. A failure is only a warning."""
+        if (payee := (choice := self.file.load()).payee) is None:
+            return
+        try:
+            current = await self._fetch_current() if has_claim else payee
+            is_outdated = current.address != payee.address and 0 < current.sequence < payee.sequence
+            if choice.is_changing_payee or is_outdated:
+                await self.confirm(may_pay=not choice.is_free, should_wait=False)
+        except ZarathustraError as error:
+            self.notify(build_warning(f"Submit your entry again with --pay-to, because {error.message}."))
+
+    @property
+    def _has_payees(self) -> bool:
+        return self.client.reader.deployment.get_release(self.project_id).has_payer_claims
+
+    async def _fetch_current(self) -> Payee:
+        return await self.client.reader.holdout.fetch_payee(self.project_id, self.client.address)
+
+    async def _is_settled(self, wallet: Address) -> bool:
+        """Return whether the competition is over. Raises Invalid if the account's prize went to another address."""
+        holdout, account = self.client.reader.holdout, self.client.address
+        competition = await holdout.fetch_competition(self.project_id)
+        if competition.phase is not Phase.WON:
+            return competition.phase.is_over
+        winner = (await holdout.fetch_claim(self.project_id, competition.best)).author
+        if winner == account and (credited := (await self._fetch_current()).address) != wallet:
+            where = "your account; see `account withdraw --to`" if credited == account else format_address(credited)
+            raise Invalid(Reason.WRONG_PHASE, f"too late to name a wallet: the prize was credited to {where}")
+        return True
+
+    async def _may_replace(self, wallet: Address, known: Sequence[Payee]) -> bool:
+        """Return whether the account has named another wallet, or may have at a relayer that is down."""
+        reader, place = self.client.reader, (self.project_id, self.client.address)
+        statuses, errors = await ask_relayers(list_relayers(reader.network), lambda one: one.fetch_status(*place))
+        named = {one.address for one in known} | {one.payee for one in statuses if one.payee}
+        if errors and not named and not self.file.exists():  # it may have entered from another machine
+            with suppress(Retry):  # some nodes serve no logs
+                first = (await reader.market.fetch_project(self.project_id)).created_at
+                return bool(await EventSearch(reader.rpc, reader.deployment).find_registrations(*place, first))
+        return bool(named - {wallet})
+
+    async def _put_into_effect(self, payee: Payee, *, may_pay: bool, should_wait: bool) -> None:
+        client = self.client
+        informed, errors = await self._tell_relayers(payee)
+        if (current := await self._fetch_current()) == payee:
+            return
+        claims = await client.reader.holdout.fetch_claims(self.project_id)
+        has_claim = any(one.author == client.address and one.status is ClaimStatus.STANDING for one in claims)
+        takes_payee = self._has_payees and any(not view.is_legacy for view in informed)
+        needs_chain = has_claim and bool(takes_payee or current.sequence)
+        will_hand_over = self.file.load().is_free and not has_claim  # `resume` sends the wallet with the model
+        if not errors and not needs_chain and (informed or will_hand_over):
+            return
+        if self._has_payees and may_pay and not await needs_relayer(client):
+            await self._send_from_account(payee)
+        elif has_claim and takes_payee:
+            await self._wait_for_chain(payee, CONFIRMATION_SECONDS * should_wait)
+        else:
+            raise choose_error(errors or [Invalid(Reason.RELAYER_DECLINED, "no relayer can set the wallet for you")])
+
+    async def _tell_relayers(self, payee: Payee) -> tuple[list[RelayerView], list[ZarathustraError]]:
+        """Return the relayers that have taken a payee, and the errors of those that may still have an earlier one."""
+        views, errors = await fetch_views(self.client.reader, self.project_id, self.client.address)
+        informed = []
+        for view in views:
+            try:
+                if view.held or view.status.withdrawal is not WithdrawalState.NONE:
+                    await send_payee(self.client, view, payee, self.notify)
+                    informed.append(view)
+            except ZarathustraError as error:
+                errors.append(error)
+        return informed, errors if self.file.load().is_changing_payee or not informed else []
+
+    async def _send_from_account(self, payee: Payee) -> None:
+        views, _errors = await fetch_views(self.client.reader, self.project_id, self.client.address)
+        try:
+            await self.client.holdout.set_payee(self.project_id, self.client.address, payee)
+        except Invalid:
+            if await self._fetch_current() != payee:  # otherwise a relayer was first
+                raise
+        for view in views:  # a higher sequence number, from a machine whose clock is ahead, would override the chain
+            with suppress(Retry):
+                if (other := (await view.refresh()).status.payee) and other != payee.address:
+                    why = f"a relayer still names {format_address(other)}"
+                    raise Invalid(Reason.RELAYER_DECLINED, why, relayer=view.url)
+
+    async def _wait_for_chain(self, payee: Payee, seconds: float) -> None:
+        for _ in range(int(seconds / POLL_SECONDS)):
+            await asyncio.sleep(POLL_SECONDS)
+            if await self._fetch_current() == payee or await self._is_settled(payee.address):
+                return
+        raise Retry(Reason.RELAYER_FAILED, "no relayer has put the wallet on chain yet")
+
+
+def needs_withdrawal(client: Client, view: RelayerView) -> bool:
+    """Return whether a relayer or its market is from 0.4.0, and takes a signed withdrawal instead of a payee."""
+    return view.is_legacy or not client.reader.deployment.get_release(view.project_id).has_payer_claims
+
+
+async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: Notify) -> None:
+    """Tell one relayer where to send the prize. Raises Invalid(BAD_ARGUMENT) if it has a later, different wallet."""
+    if needs_withdrawal(client, view):
+        await authorize_withdrawal(client, view.client, view.project_id, payee.address)
+        notify(build_warning(KEY_WARNING))
+        return
+    try:
+        await (await sign_in(client, view.client)).set_payee(view.project_id, payee.address, payee.sequence)
+    except ZarathustraError:
+        # A teammate may have named the same wallet since, or the relayer is still waiting for its transaction.
+        if not (await view.refresh()).pays(payee.address):
+            raise

@@ -268,7 +268,7 @@ class Api:
 
     async def on_subscription(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.SubscriptionRequest, request)
-        return _respond(self._relayer.subscriptions.accept(message, self._name(request)))
+        return _respond(await self._relayer.subscriptions.accept(message, self._name(request)))
 
     async def on_subscription_page(self, _request: web.Request) -> web.Response:
         return _show_page(SUBSCRIPTION_FORM)

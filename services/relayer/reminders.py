@@ -19,7 +19,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import Address
 from zarathustra.relaying.responses import EntryState, RankingRow, WithdrawalState
 
-LAST_FRACTION: Final = 3  # the second reminder comes in the last third of the claim period
+LAST_FRACTION: Final = 3  # the second reminder comes in the last third of the claim or release period
 REORG_BLOCKS: Final = 64
 KEPT_BLOCKS: Final = 648_000  # about 90 days, for which a finished leaderboard can be recomputed
 RANKING_SECONDS: Final = 3 * DAY  # after claims close, results wait this long for models that are still unscored
@@ -27,7 +27,7 @@ RESUME: Final = "zarathustra submission resume"
 
 
 class Reminders:
-    """Follows each open competition on behalf of its entrants."""
+    """Follows each open competition on behalf of its host and its entrants."""
 
     def __init__(
         self,
@@ -51,6 +51,8 @@ class Reminders:
     async def _follow(self, snapshot: Snapshot) -> None:
         if snapshot.phase is Phase.CLAIMS:
             await self._remind(snapshot)
+        elif snapshot.phase is Phase.AWAITING_TEST_SET:
+            self._remind_host(snapshot)
         elif snapshot.phase.is_over:
             until = snapshot.competition.claims_until + RANKING_SECONDS
             is_ranked = snapshot.now >= until or not self._models.select(snapshot.project_id, f"{UNSCORED} LIMIT 1")
@@ -58,6 +60,22 @@ class Reminders:
                 await self._announce_results(snapshot, is_ranked=is_ranked)
             if is_ranked:
                 await self._close(snapshot)
+
+    def _remind_host(self, snapshot: Snapshot) -> None:
+        """Tell the owner that the release is due, again late in its period, and again after a failed check."""
+        start, details, owner = snapshot.competition.release_from, snapshot.competition.details, snapshot.project.owner
+        is_late = details.release_until - snapshot.now <= (details.release_until - start) / LAST_FRACTION
+        kind = f"{'ReleaseClosing' if is_late else 'ReleaseDue'} {details.checks}"
+        is_due = start <= snapshot.now < details.release_until
+        if not is_due or not self._subscriptions.is_waiting(owner, snapshot.project_id, kind):
+            return
+        cause = "Operators could not check your test set" if details.checks else "The deadline has passed"
+        loss = ", and you forfeit the guaranteed part of the prize" if details.guaranteed else ""
+        text = (
+            f"{cause}. Run `zarathustra project release-test-set {snapshot.project_id} --wait` before "
+            f"{format_date(details.release_until)}. Otherwise the competition ends without a result{loss}."
+        )
+        self._enqueue(snapshot, owner, kind, "last reminder to " * is_late + "release the test set", text)
 
     async def _remind(self, snapshot: Snapshot) -> None:
         project_id, until = snapshot.project_id, snapshot.competition.claims_until

@@ -1,4 +1,4 @@
-"""Entrants' e-mail addresses and webhooks, and the delivery of their messages from the outbox.
+"""Subscribers' e-mail addresses and webhooks, and the delivery of their messages from the outbox.
 
 An e-mail address gets nothing but one request for confirmation until its holder agrees. Delivery is at least once.
 """
@@ -15,6 +15,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from services.relayer.context import Context, DailyQuota
+from services.relayer.hosts import Hosts
 from services.relayer.names import validate_time
 from services.relayer.policy import decline
 from zarathustra.core.backoff import Backoff
@@ -52,6 +53,7 @@ class Subscriptions:
         self.has_email = send_mail is not None
         self._context = context
         self._database = context.database
+        self._hosts = Hosts(context)
         self._session = session
         self._send_mail = send_mail
         self._clients = DailyQuota(context.settings.entries_per_client, "subscriptions")
@@ -59,14 +61,15 @@ class Subscriptions:
         self._all_mail = DailyQuota(CONFIRMATIONS_PER_DAY, "e-mail subscriptions")
         self._sent = context.runtime.metrics.counter("messages", "Attempts to send a message", ["result"])
 
-    def accept(self, request: SubscriptionRequest, client: str) -> Subscribed:
-        """Replace an entrant's subscription. Raises Invalid if the target is malformed or not allowed."""
+    async def accept(self, request: SubscriptionRequest, client: str) -> Subscribed:
+        """Replace an account's subscription. Raises Invalid if the target is malformed or not allowed."""
         account, target = request.account, request.target
         require_signer(account, self._context.digests.subscription(target, request.time), request.signature)
+        is_host = await self._hosts.track(account)
         known = self._database.read_row("SELECT * FROM subscriptions WHERE account = ?", account)
         validate_time(request.time, known["time"] if known else None, self._context.now)
-        if not self._database.is_entrant(account):
-            raise decline("the relayer sends messages only to its entrants: enter a competition first")
+        if not (is_host or self._database.is_entrant(account) or (known and not target)):
+            raise decline("the relayer sends messages only to its entrants, and to the hosts that it serves")
         is_email = bool(target) and self._validate_target(target)
         if known and known["target"] == target and (known["is_confirmed"] or known["time"] == request.time):
             return _describe(known["secret"], is_confirmed=known["is_confirmed"] or not target)
@@ -104,6 +107,14 @@ class Subscriptions:
             raise Invalid(Reason.NOT_FOUND, "this link is no longer valid")
         statement = "UPDATE subscriptions SET is_confirmed = ?1, target = iif(?1, target, '') WHERE secret = ?2"
         self._database.write(statement, is_confirmed, token)
+
+    def is_waiting(self, account: Address, project_id: ProjectId, kind: str) -> bool:
+        """Return whether an account has subscribed, and has had no message of this kind for a competition."""
+        query = (
+            "SELECT 1 FROM subscriptions WHERE is_confirmed AND account = ?1"
+            " AND NOT EXISTS (SELECT 1 FROM outbox WHERE (account, project, kind) = (?1, ?2, ?3))"
+        )
+        return self._database.read_row(query, account, project_id, kind) is not None
 
     def list_waiting(self, project_id: ProjectId, kind: str) -> list[Address]:
         """Return the competition's subscribers who have had no message of this kind."""

@@ -82,6 +82,11 @@ def add_metadata(raw: bytes, entries: Mapping[str, str]) -> bytes:
     return b"".join((len(text).to_bytes(LENGTH_BYTES, "little"), text, data))
 
 
+def have_same_tensors(raw: bytes, other: bytes) -> bool:
+    """Return whether two files differ at most in their metadata. Raises Invalid(BAD_HEADER)."""
+    return find_shapes(raw) == find_shapes(other) and _split_header_and_data(raw)[1] == _split_header_and_data(other)[1]
+
+
 def find_shapes(raw: bytes) -> dict[str, Shape]:
     """Return the tensor shapes in a file's header, for callers that do not know them. Raises Invalid(BAD_HEADER)."""
     header, _ = _split_header_and_data(raw)

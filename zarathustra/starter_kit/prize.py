@@ -62,7 +62,7 @@ class Prize:
     @property
     def winning_score(self) -> int | None:
         """The worst test score that wins, margin included. It is None if that is unknown, or if nothing can be won."""
-        return self._compute_score(self.min_gain) if self.total else None
+        return self._compute_score(self.min_gain) if self.total and self.measure.kind else None
 
     def wins(self, gain: int) -> bool:
         """Return whether the best entry is paid if operators certify this gain."""
@@ -90,6 +90,8 @@ class Prize:
         if not self.total:
             return f"There is no prize: entries are ranked by their {self.measure.name} on the hidden test set."
         payouts, total = self.list_payouts(), self.format_amount(self.total)
+        if not self.measure.kind:  # only the evaluator says whether a margin for luck applies
+            return f"The winner gets up to {total}. The exact rule is in the project's files, which are unavailable."
         winner = "The best entry that beats the baseline"
         if self.min_gain > ANY_GAIN:
             winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"

@@ -18,7 +18,7 @@ import pytest_asyncio
 from sklearn.linear_model import LinearRegression
 
 from devnet.parts.anvil import Anvil
-from tests.kit.chain.competition import ENTRANTS, Contest, prepare_contest
+from tests.kit.chain.competition import BEST, ENTRANTS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.command_line import PASSWORD, open_api, run_command
 from tests.kit.relayer import FUNDS, RELAYER, RunningRelayer, fetch_balance, run_relayer
@@ -31,9 +31,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.relaying.client import RelayedAccount
+from zarathustra.sdk.competitions.host.reuse import validate_unused
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
-from zarathustra.sdk.publishing.folders import publish_folder
+from zarathustra.sdk.publishing.folders import load_project, publish_folder
 from zarathustra.signing.join_codes import parse_join_code, sign_admission
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
@@ -51,9 +52,9 @@ class Host:
         out, err = await run_command(self.contest.folder, account, "project", *arguments, status=status)
         return err if status else out
 
-    async def init(self, *arguments: str) -> None:
+    async def init(self, *arguments: str, folder: str = "credit") -> None:
         data = ("--data", "credit.csv", "--target", "status", "--holdout", "0.3", "--baseline", "linear")
-        await self.run("init", "credit", *data, "--deadline", "30d", *arguments)
+        await self.run("init", folder, *data, "--deadline", "30d", *arguments)
 
     async def fetch_paid(self) -> int:
         return await fetch_balance(self.contest, RELAYER) - FUNDS
@@ -127,9 +128,11 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     await host.run("pay-relayers", "1", "--yes")
     assert (await host.relayer.client.fetch_offer(1)).paid == await host.fetch_paid() == price > 0
 
+    write_credit_table(tmp_path / "credit.csv", rows=2_200)
+    await host.init("--prize", "2 ETH", folder="second")
     await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(45 * 10**9))
     await host.contest.market.rpc.call("evm_mine")
-    printed = await host.run("publish", "credit", "--yes")
+    printed = await host.run("publish", "second", "--yes")
     assert re.search("may not be free .* add --max-relayer-price .* published project 2", " ".join(printed.split()))
     assert await host.fetch_paid() == price
     await host.run(*shlex.split(re.search("for free entry +zarathustra project (.*)", printed)[1]), "--yes")
@@ -159,3 +162,29 @@ async def test_class_is_created_paid_for_and_joined_from_python(host: Host, tmp_
         assert student.choose([first]) == {first: True, second: False}
 
     await asyncio.to_thread(join)
+
+
+async def test_test_set_is_published_again_only_if_its_competition_was_called_off(host, monkeypatch):
+    folder = host.contest.folder
+    await host.init("--prize", "1 ETH")
+    assert "project notify 1" in await host.run("publish", "credit", "--yes")
+    await host.contest.market.certify(Verdict())
+    assert "reminders" in await host.run("notify", "1", "")
+    await host.init("--prize", "2 ETH", folder="again")
+    assert "already uses this test set" in await host.run("publish", "again", "--yes", status=1)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(folder / "another machine"))
+    test_set = load_project(folder / "credit").test_set
+    with pytest.raises(Invalid, match="project 1 already uses"):
+        await validate_unused(host.contest.reader, test_set)
+    await host.run("close", "1")
+    await validate_unused(host.contest.reader, test_set)
+
+
+async def test_released_test_set_is_refused_after_its_competition_has_ended(host):
+    contest = await host.contest.publish()
+    await contest.register(0, BEST)
+    await contest.release()
+    await contest.end_claims()
+    assert (await contest.fetch()).phase.is_over
+    with pytest.raises(Invalid, match="has released this test set"):
+        await validate_unused(contest.reader, contest.test_set)

@@ -7,6 +7,7 @@ import pytest
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Address
 from zarathustra.formats.measures import Measure
+from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE
 from zarathustra.starter_kit.prize import Prize
 
 USDC = Token(Address(b"\x05" * 20), "USDC", 6)
@@ -65,3 +66,9 @@ def test_winning_score_includes_the_margin() -> None:
     assert "0.83467 or better" in replace(PRIZE, measure=AUC, baseline=834_600, min_gain=71).describe_winning_score()
     assert PRIZE.describe_winning_score() == "RMSE better than about 24,000"
     assert replace(prize, total=0).describe_winning_score() == ""
+
+
+def test_no_rule_is_stated_without_the_projects_files():
+    prize = Prize(100, 1, 5, UNKNOWN_MEASURE, str, baseline=-500, margin=10)
+    assert prize.describe().startswith("The winner gets up to 100. The exact rule")
+    assert prize.describe_winning_score() == ""

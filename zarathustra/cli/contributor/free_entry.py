@@ -104,7 +104,7 @@ def print_subscription(steps: Steps, contact: str, subscribed: Subscribed) -> No
 def notify_command(
     network: Network, account: Account, tickets: TicketFolder, project_id: int, address: str, as_json: bool
 ) -> None:
-    """Have the relayer of a competition that you have entered send reminders and results to ADDRESS.
+    """Have the relayer of a competition that you host or have entered send reminders and results to ADDRESS.
 
     ADDRESS is an e-mail address or the URL of a webhook. An empty one stops the messages.
     """

@@ -53,6 +53,7 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "invite": "zarathustra.cli.owner.invite:invite",
             "pay-relayers": "zarathustra.cli.owner.relayers:pay",
             "release-test-set": "zarathustra.cli.owner.release:release",
+            "notify": "zarathustra.cli.contributor.free_entry:notify_command",
             "leaderboard": "zarathustra.cli.reader.leaderboard:leaderboard",
             "start-leaderboard": "zarathustra.cli.owner.leaderboard:start",
             "predict": "zarathustra.cli.owner.predict:predict",
@@ -83,13 +84,15 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
     from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.projects.engines import fetch_engine_warning
-    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+    from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure  # loads numpy
 
     async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str, list[str]]:
         project = ProjectId(project_id)
         listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
         measure = await fetch_measure(reader, project)
         warnings = [await fetch_engine_warning(reader, project)]
+        if measure is UNKNOWN_MEASURE:
+            warnings.append("The project's files are unavailable, so its metric is unknown, and scores have no unit.")
         if listing.competition and listing.competition.phase is Phase.REGISTRATION:
             warnings += await fetch_weak_rules(reader, project)
         return listing, measure, claims, await describe_luck(reader, project, measure), warnings

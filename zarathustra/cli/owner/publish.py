@@ -104,7 +104,7 @@ def publish(
         competition = read(network, lambda reader: reader.holdout.fetch_competition(project_id))
         if relayer := read(network, lambda reader: share_labels(reader, project, project_id, print_warning, paid=paid)):
             steps.add("leaderboard", f"kept by {relayer}", relayer=relayer)
-        _show_next_steps(steps, project, project_id, competition)
+        _show_next_steps(steps, project, project_id, competition, has_relayers=bool(plan and plan.quotes))
 
 
 def _show_offer(steps: Steps, project: LocalProject) -> None:
@@ -129,7 +129,9 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
         steps.note(fee=terms.fee, gas_price=gas.price, covered_gas_price=gas.compute_break_even(terms.fee))
 
 
-def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId, competition: Competition) -> None:
+def _show_next_steps(
+    steps: Steps, project: LocalProject, project_id: ProjectId, competition: Competition, *, has_relayers: bool
+) -> None:
     steps.add("published", f"project {project_id}", project_id=project_id)
     if project.test_set:
         steps.add("test set", project.test_set_path, test_set=str(project.test_set_path))
@@ -141,6 +143,8 @@ def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId,
     steps.add("then run", f"zarathustra project watch {project_id} --until-open")
     if competition.slots:
         steps.add("for join codes", f"zarathustra project invite {project_id} --names FILE")
+    if has_relayers:
+        steps.add("for a reminder", f"zarathustra project notify {project_id} EMAIL_OR_WEBHOOK")
     if project.test_set:
         steps.add("after deadline", f"zarathustra project release-test-set {project_id} --wait")
     steps.finish()

@@ -160,7 +160,7 @@ class Zarathustra(Connection):
         """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
 
         Unlike `project publish`, this does not ask for confirmation. If it is interrupted, call it again: it continues,
-        and pays only once. A call after a successful one publishes a second project.
+        and pays only once. A call after a successful one publishes a second project, but never reuses a test set.
 
         For a competition, this also pays up to two relayers, so that entering is free. Their quotes are logged first.
 

@@ -293,7 +293,7 @@ class ProjectHandle:
         return self.network.act(lambda client, _tickets: refund_bonds(client, self.project_id, recipient))
 
     def subscribe(self, address: str) -> str:
-        """Have the relayer of a competition that you have entered send you announcements, reminders and results.
+        """Have a relayer send you reminders as the competition's host or entrant, and an entrant's news and results.
 
         Args:
             address: An e-mail address, which gets a link to confirm it, or the URL of a webhook. "" stops the messages.

@@ -29,6 +29,7 @@ from zarathustra.sdk.competitions.host.hosting import (
     validate_competition_terms,
     validate_release_key,
 )
+from zarathustra.sdk.competitions.host.reuse import validate_unused
 from zarathustra.sdk.competitions.leaderboard_rows import save_labels_copy, start_leaderboard
 from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, apply_rules, fetch_rules, fit_margin
 from zarathustra.sdk.evaluation.holdout import validate_test_set
@@ -279,6 +280,7 @@ async def validate_unpaid(
     project must be finished even if the account is now empty or the deadline has passed.
     """
     await validate_competition(reader, project.artefacts, project.terms)
+    await validate_unused(reader, project.test_set)
     await validate_deposit(reader, project.terms)
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:

@@ -57,6 +57,12 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
         await submit("Download its backup", payee=f"0x{account.hex()}")
         await submit("has no checksum", is_done=True, payee=MISTYPED.lower(), joinCode=ada.code)
 
+        await tab.route(down := f"{scene.relayers[1].url}/**", lambda route: route.abort())
+        for _ in range(2):
+            await submit("may still go to your earlier address", payee=OTHER)
+        await tab.unroute(down)
+        await submit(f"replaces {OTHER}", is_done=True, payee=MISTYPED.lower())
+
         await tab.clock.set_system_time(time.time() + 3_600)  # a teammate whose clock is ahead
         await submit(f"replaces {MISTYPED.lower()}", is_done=True)
         await tab.clock.set_system_time(time.time())

@@ -139,6 +139,11 @@ def save_test_set_copy(test_set: bytes) -> Path:
     return _open_test_set_folder().keep(test_set)
 
 
+def find_test_set_copy(seal: bytes) -> bytes | None:
+    """Return the copy that `save_test_set_copy` saved, or None if this machine has none."""
+    return _open_test_set_folder().find(seal)
+
+
 async def release_test_set(
     client: Client, project_id: ProjectId, test_set: bytes | None = None, *, wait: bool = False
 ) -> Competition:
@@ -165,7 +170,7 @@ def _require_committed_test_set(competition: Competition, test_set: bytes | None
     if not competition.deadline:
         raise Invalid(Reason.WRONG_PHASE, "this project has no hidden test set")
     if test_set is None:
-        test_set = _open_test_set_folder().find(competition.seal)
+        test_set = find_test_set_copy(competition.seal)
     if test_set is None:
         raise Invalid(
             Reason.WRONG_TEST_SET,

@@ -58,6 +58,8 @@ PRODUCT = Export(
 )
 # Compiled on its own, because it joins deployments of every release: changes to the others must not alter its code.
 GATEWAYS = Export("src", PRODUCT.target, ("Gateways",))
+# Likewise, so that a later release recognizes the factory of an unfinished deployment.
+FACTORY = Export("src", PRODUCT.target, ("DeploymentFactory",))
 DEVELOPMENT = Export(
     "devtokens",
     CONTRACTS.parent / "devnet" / "abi",
@@ -71,7 +73,7 @@ DEVELOPMENT = Export(
         "RewardsStandIn",
     ),
 )
-EXPORTS = (PRODUCT, GATEWAYS, DEVELOPMENT)
+EXPORTS = (PRODUCT, GATEWAYS, FACTORY, DEVELOPMENT)
 # Callers of Holdout also get the errors of the desk that it delegatecalls, which the compiler leaves out of its ABI.
 DESKS = {"Holdout": "HoldoutDesk"}
 MAX_CREATION_BYTES = 48_640  # the limit of EIP-3860, minus 16 words for constructor arguments

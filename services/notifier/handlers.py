@@ -47,6 +47,7 @@ TOLD_FACTS = frozenset(
         events.CheckEnded,
         events.HoldoutReleased,
         events.PeriodProlonged,
+        events.DeadlineExtended,
         events.CompetitionEnded,
         events.ClaimMoved,
         events.ClaimRequeued,

@@ -67,6 +67,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.GuaranteeOffered: "{place}: {meaning}",
         events.CheckStarted: "Project {project_id}: the test set is released. Claims open once it is checked.",
         events.CheckEnded: "{place} {meaning}",
+        events.DeadlineExtended: "{place}: the owner has extended the deadline to {deadline}.",
         events.PeriodProlonged: "{place}: because of an outage, {meaning} now lasts until {until}.",
         events.CompetitionEnded: "{place} has ended without a winner: {meaning}",
         events.ClaimPaidFor: "{place}: {payer} paid the bond for claim {number}, and gets any refund.",

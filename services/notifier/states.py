@@ -31,7 +31,9 @@ def list_states(history: History) -> list[CompetitionState]:
     is_won = any(ended.is_winner for ended, _ in filter_events(history, events.ClaimEnded))
     if not opened or is_won or any(isinstance(one.fact, (*ENDINGS, events.CompetitionEnded)) for one in history):
         return []
-    competition = replace(NO_COMPETITION, release_from=opened[0][0].release_from, details=_build_details(history))
+    extended = (fact.release_from for fact, _ in filter_events(history, events.DeadlineExtended))
+    release_from = max([opened[0][0].release_from, *extended])
+    competition = replace(NO_COMPETITION, release_from=release_from, details=_build_details(history))
     if not released:
         waiting = replace(competition, phase=_find_phase_before_claims(history, competition))
         return [CompetitionState(waiting, now=competition.release_from)]
@@ -85,8 +87,8 @@ def filter_events(history: History, kind: type[F]) -> list[tuple[F, int]]:
 def _build_details(history: History) -> Details:
     if not (offered := filter_events(history, events.GuaranteeOffered)):
         return Details(version=1)
-    retries = (fact.release_until for fact, _ in filter_events(history, events.CheckEnded))
-    until = _find_end(history, Phase.AWAITING_TEST_SET, max([offered[0][0].release_until, *retries]))
+    later = (fact.release_until for fact, _ in history if isinstance(fact, events.CheckEnded | events.DeadlineExtended))
+    until = _find_end(history, Phase.AWAITING_TEST_SET, max([offered[0][0].release_until, *later]))
     return Details(CHECKED_VERSION, offered[0][0].guaranteed, release_until=until)
 
 

@@ -97,7 +97,7 @@ class Subjects:
                     "SELECT contributor FROM submissions WHERE project_id = ?", (fact.project_id,)
                 )
                 return self.competitions.list_entrants(fact.project_id) | {Address(row[0]) for row in rows}
-            case events.HoldoutReleased():
+            case events.HoldoutReleased() | events.DeadlineExtended():
                 return self.competitions.list_entrants(fact.project_id)
             case events.CheckStarted() | events.PeriodProlonged() | events.CompetitionEnded():
                 return self.competitions.list_entrants(fact.project_id) | self._find_owner(fact.project_id)

@@ -54,7 +54,8 @@ class Registrations:
         state = self._database.read_value(
             "SELECT state FROM entries WHERE (project, account, commitment) = (?,?,?)", *key
         )
-        if state is not None:
+        is_extended = state == EntryState.MISSED and snapshot.phase is Phase.REGISTRATION
+        if state is not None and not is_extended:
             return Entry(request.commitment, EntryState(state))
         self._require_open(snapshot, funds, account)
         query = "SELECT count(*) FROM entries WHERE project = ? AND account = ? AND queued_at > ?"
@@ -99,6 +100,8 @@ class Registrations:
         values = snapshot.project_id, account, commitment, state, self._context.runtime.now_ms() / 1000, check_at
         with self._database.transaction():
             self._database.track(snapshot.project_id)
+            missed = "DELETE FROM entries WHERE (project, account, commitment, state) = (?, ?, ?, ?)"
+            self._database.write(missed, *values[:3], EntryState.MISSED)  # before the deadline was extended
             self._database.write("INSERT OR IGNORE INTO entries VALUES (?, ?, ?, ?, ?, ?)", *values)
 
     def _require_open(self, snapshot: Snapshot, funds: Funds, account: Address) -> None:

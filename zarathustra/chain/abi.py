@@ -30,7 +30,8 @@ ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
 PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission runs its code; in the deployment file from 0.4.0 on
-HOLDOUT_DESK: Final = "HoldoutDesk"  # from 0.5.0 on, Holdout creates it and runs its code; not in the deployment file
+HOLDOUT_DESK: Final = "HoldoutDesk"  # Holdout runs its code from 0.5.0 on; in the deployment file from 0.6.0 on
+DEPLOYMENT_FACTORY: Final = "DeploymentFactory"  # creates the others, and has no role afterwards
 GATEWAYS: Final = "Gateways"  # belongs to no release: it can be added to any deployment
 CONTRACTS: Final = (
     GOVERNANCE,
@@ -285,7 +286,7 @@ def _error_entries() -> Mapping[bytes, Entry]:
     )
     entries = {entry.selector: entry for entry in builtin}
     folders = [entry.name for entry in _FOLDER.iterdir() if entry.is_dir()]
-    for name, folder in product((*CONTRACTS, EIGENLAYER_ADAPTER, GATEWAYS), (*folders, NEWEST)):
+    for name, folder in product((*CONTRACTS, EIGENLAYER_ADAPTER, GATEWAYS, DEPLOYMENT_FACTORY), (*folders, NEWEST)):
         if _FOLDER.joinpath(folder, f"{name}.json").is_file():
             entries |= load_abi(name, folder).errors
     return entries

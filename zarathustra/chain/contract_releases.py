@@ -27,12 +27,15 @@ class Release:
     has_separate_desk: bool = False  # ProjectDesk is deployed like the other contracts, and not by ModelSubmission
     has_payer_claims: bool = False  # one movable claim per entry and payer, signed payees, and bonds for further tasks
     has_invitations: bool = False  # a competition can be by invitation, have no prize, or guarantee one above a margin
+    has_separate_holdout_desk: bool = False  # HoldoutDesk is deployed like the other contracts, and not by Holdout
+    tries_ecdsa_first: bool = False  # a key's signature stays valid when its account gets code (EIP-7702)
 
     @property
     def contracts(self) -> tuple[str, ...]:
         """The names of the contracts that a deployment file of this release lists."""
         names = tuple(name for name in abi.CONTRACTS if self.has_holdout or name != abi.HOLDOUT)
-        return (*names, abi.PROJECT_DESK) if self.has_separate_desk else names
+        desks = {abi.PROJECT_DESK: self.has_separate_desk, abi.HOLDOUT_DESK: self.has_separate_holdout_desk}
+        return (*names, *(name for name, is_listed in desks.items() if is_listed))
 
     def load_abi(self, contract: str) -> Abi:
         """Load this release's ABI of a contract, with caching."""
@@ -58,8 +61,8 @@ THIRD: Final = replace(SECOND, name="0.3.0", folder="0.3.0", has_holdout=True, p
 FOURTH: Final = replace(THIRD, name="0.4.0", folder="0.4.0", has_guarantees=True, has_separate_desk=True)
 FIFTH: Final = replace(FOURTH, name="0.5.0", folder="0.5.0", has_payer_claims=True, has_invitations=True)
 # The release that new deployments use.
-NEWEST: Final = replace(FIFTH, name="0.6.0", folder=abi.NEWEST)
+NEWEST: Final = replace(FIFTH, name="0.6.0", folder=abi.NEWEST, has_separate_holdout_desk=True, tries_ecdsa_first=True)
 
 RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.
-MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.PROJECT_DESK, abi.MODEL_SUBMISSION)
+MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT_DESK, abi.HOLDOUT, abi.PROJECT_DESK, abi.MODEL_SUBMISSION)

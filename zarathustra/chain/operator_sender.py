@@ -36,7 +36,7 @@ MAX_TOGETHER: Final = 8  # certificates per transaction; 16 cost as much each as
 # Certificates and the other keeper calls run only the protocol's own code, and need no cap.
 MAX_KEEPER_GAS: Final = 320_000
 # `skip` and `prolong` test the project's token, and Holdout accepts a failure only if that test had 500,000 gas.
-MAX_PROBING_GAS: Final = 800_000
+MAX_PROBING_GAS: Final = 1_800_000
 
 
 class Curve(Protocol):

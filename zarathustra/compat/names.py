@@ -90,6 +90,10 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.bus.kafka.topic_settings.is_packed_by_brokers": (
         "zarathustra.bus.kafka.topic_settings.is_compressed_by_brokers"
     ),
+    **{
+        f"zarathustra.chain.deployments.deploy.{name}": f"zarathustra.chain.deployments.factory.{name}"
+        for name in ("READ_ATTEMPTS", "READ_PAUSE_S", "build_creation_code")
+    },
     "zarathustra.chain.events.logs.EmptyDoubted": "zarathustra.chain.events.logs.SuspectEmptyLogs",
     "zarathustra.chain.governing.timelock.judge_state": "zarathustra.chain.governing.timelock.derive_operation_state",
     "zarathustra.chain.nodes.gathering.GatheringRpc": "zarathustra.chain.nodes.gathering.BatchingRpc",

@@ -639,6 +639,16 @@ class InvitationsRequired:
 
 
 @dataclass(frozen=True)
+class DeadlineExtended:
+    """Event: the owner of a competition without a prize has moved its deadline and its release period later."""
+
+    project_id: ProjectId
+    deadline: int
+    release_from: int
+    release_until: int
+
+
+@dataclass(frozen=True)
 class EntrantJoined:
     """Event: `author` used the join code whose key has the address `code`."""
 
@@ -742,6 +752,7 @@ HoldoutFact: TypeAlias = (
     | InvitationsRequired
     | EntrantJoined
     | EntriesChosen
+    | DeadlineExtended
 )
 Fact: TypeAlias = AdministrationFact | GovernanceFact | AttestationFact | MarketFact | HoldoutFact
 

@@ -2,6 +2,7 @@
 pragma solidity ^0.8.30;
 
 import {Holdout} from "../../src/Holdout.sol";
+import {HoldoutDesk} from "../../src/HoldoutDesk.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
 import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
@@ -33,17 +34,26 @@ abstract contract FlowTest is AttestationFixture {
 
     ModelSubmission internal submissions;
     Holdout internal holdout;
+    HoldoutDesk internal holdoutDesk;
     IModelSubmission.InitialToken[] internal initialTokens; // of the markets that are deployed next
     address internal projectOwner = makeAddress("project owner");
     address internal contributor = makeAddress("contributor");
 
-    /// @dev Deploy the seven contracts, which refer to each other. ModelSubmission comes last.
+    /// @dev Deploy the contracts, which refer to each other. ModelSubmission comes last.
     function deployAll(bool isRegistrationOpen) internal {
         deployGround();
+        holdoutDesk = new HoldoutDesk();
         address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 6);
         wire(expected, COIN, isRegistrationOpen);
         holdout = new Holdout(
-            IModelSubmission(expected), administration, treasury, RELEASE_DELAY, CLAIM_TIME, TURN_TIME, defaultRules()
+            IModelSubmission(expected),
+            administration,
+            treasury,
+            RELEASE_DELAY,
+            CLAIM_TIME,
+            TURN_TIME,
+            defaultRules(),
+            holdoutDesk
         );
         ProjectDesk desk = new ProjectDesk(administration, center, treasury, address(holdout));
         submissions = new ModelSubmission(

@@ -5,6 +5,7 @@ import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
 
 import {Administration} from "../../src/Administration.sol";
 import {Holdout} from "../../src/Holdout.sol";
+import {HoldoutDesk} from "../../src/HoldoutDesk.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
 import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
@@ -157,8 +158,11 @@ abstract contract MarketTest is Test {
 
     /// @dev Replace `holdout` and `desk` with those for the contract that this one deploys next. Return its address.
     function deployHoldout(Administration administration_, address treasury_) internal returns (IModelSubmission next) {
+        HoldoutDesk holdoutDesk = new HoldoutDesk();
         next = IModelSubmission(vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 2));
-        holdout = new Holdout(next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME, defaultRules());
+        holdout = new Holdout(
+            next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME, defaultRules(), holdoutDesk
+        );
         desk = new ProjectDesk(administration, IAttestationCenter(address(center)), treasury, address(holdout));
     }
 

@@ -55,6 +55,13 @@ contract GuaranteePayersTest is PrizeTest {
         assertEq(uint256(holdout.claimOf(id, author, entries[1], relayer)), 3);
     }
 
+    function test_earliest_registration_wins_a_tie_whatever_the_order_of_the_claims() public {
+        sponsor(relayer, 1, FULL_GAIN);
+        sponsor(relayer, 0, FULL_GAIN);
+        sponsor(rival, 1, FULL_GAIN);
+        assertEq(uint256(competition().best), 2);
+    }
+
     // ---- moves
 
     function test_moved_claim_wins_for_its_new_author_and_is_refunded_to_its_payer() public {
@@ -116,6 +123,34 @@ contract GuaranteePayersTest is PrizeTest {
         assertEq(abi.encode(wallet.balance, wealthOf(author)), abi.encode(PRIZE + DISPUTE_BOND + TASK_FEE, 0));
     }
 
+    function test_payee_can_change_after_the_verdict_until_the_prize_is_credited() public {
+        setPayee(rival, 1);
+        sponsor(relayer, 0, FULL_GAIN);
+        pass(CLAIM_TIME);
+        enterModel(0);
+        certifyHead(Code.VALID, FULL_GAIN);
+        passBlocks(WITHHELD_BLOCKS);
+        setPayee(wallet, 2);
+        holdout.settle(id);
+        assertEq(abi.encode(wealthOf(wallet), wealthOf(rival)), abi.encode(PRIZE, FUNDS));
+    }
+
+    function test_signatures_stay_valid_when_the_author_becomes_a_smart_account() public {
+        vm.etch(author, hex"fe"); // uses up all gas that it is given
+        sponsor(relayer, 0, FULL_GAIN);
+        setPayee(wallet, 1);
+        pass(CLAIM_TIME);
+        win(FULL_GAIN);
+        assertEq(wealthOf(wallet), PRIZE);
+    }
+
+    function test_malformed_signature_is_valid_for_neither_the_zero_address_nor_a_precompile() public {
+        for (uint160 signer = 0; signer <= 4; signer += 4) {
+            vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadSignature.selector, signer));
+            holdout.setPayee(id, address(signer), wallet, 1, new bytes(65));
+        }
+    }
+
     function test_earlier_payee_cannot_be_replayed() public {
         setPayee(wallet, 2);
         for (uint64 sequence = 1; sequence <= 2; ++sequence) {
@@ -145,7 +180,7 @@ contract GuaranteePayersTest is PrizeTest {
     }
 
     function test_desk_rejects_direct_calls() public {
-        IHoldout desk = IHoldout(vm.computeCreateAddress(address(holdout), 1));
+        IHoldout desk = IHoldout(address(holdoutDesk));
         assertTrue(address(desk).code.length != 0, "the desk is deployed");
         vm.expectRevert();
         desk.claim{value: CLAIM_BOND}(id, entries[0], 1);

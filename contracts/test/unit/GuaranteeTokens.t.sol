@@ -13,7 +13,8 @@ contract IssuedToken is FreezingToken {
         NONE,
         FEE,
         BLOCKS_SENDER,
-        BURNS_GAS
+        BURNS_GAS,
+        EXPENSIVE
     }
 
     Fault private _fault;
@@ -29,6 +30,8 @@ contract IssuedToken is FreezingToken {
         require(_fault != Fault.BLOCKS_SENDER, "blocked");
         if (_fault == Fault.FEE) super._update(to, address(0), amount / 10_000);
         while (_fault == Fault.BURNS_GAS) {}
+        uint256 start = gasleft();
+        while (_fault == Fault.EXPENSIVE && start - gasleft() < 1_100_000) {}
     }
 }
 
@@ -59,12 +62,22 @@ contract GuaranteeTokensTest is PrizeTest {
             pass(2 * TURN_TIME);
             vm.expectRevert(IHoldout.Blocked.selector);
             holdout.skip(id);
-            holdout.prolong{gas: 750_000}(id);
+            holdout.prolong{gas: 1_800_000}(id);
         }
         issued.setFault(IssuedToken.Fault.NONE, address(0));
         win(FULL_GAIN);
         drain();
         assertEq(wealthOf(winner), FUNDS + PRIZE);
+    }
+
+    function test_expensive_token_does_not_look_blocked_with_any_gas_limit() public {
+        goToTurn(HALF, FULL_GAIN, 0);
+        issued.setFault(IssuedToken.Fault.EXPENSIVE, address(holdout));
+        pass(1 hours);
+        vm.expectRevert(IHoldout.ProbeNeedsGas.selector);
+        holdout.prolong{gas: 1_000_000}(id);
+        vm.expectRevert(IHoldout.NotBlocked.selector);
+        holdout.prolong(id);
     }
 
     function test_fee_prolongs_the_claim_period_before_any_bond_is_paid() public {

@@ -2,6 +2,7 @@
 pragma solidity ^0.8.30;
 
 import {Holdout} from "../../src/Holdout.sol";
+import {HoldoutDesk} from "../../src/HoldoutDesk.sol";
 import {IHoldout} from "../../src/interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Tokens} from "../../src/libraries/Tokens.sol";
@@ -11,6 +12,8 @@ import {defaultRules} from "../support/NetworkRules.sol";
 
 /// @dev The checks of each call, from the opening of a competition to its first turn.
 contract HoldoutPhasesTest is HoldoutTest {
+    HoldoutDesk private constant NO_DESK = HoldoutDesk(address(0xdead));
+
     function setUp() public override {
         super.setUp();
         openCompetition(competitionParams());
@@ -20,9 +23,9 @@ contract HoldoutPhasesTest is HoldoutTest {
         (uint256 releaseDelay, uint256 claimTime, uint256 turnTime) = holdout.periods();
         assertEq(abi.encode(releaseDelay, claimTime, turnTime), abi.encode(RELEASE_DELAY, CLAIM_TIME, TURN_TIME));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "claimTime"));
-        new Holdout(market, administration, treasury, 1, 0, 1, defaultRules());
+        new Holdout(market, administration, treasury, 1, 0, 1, defaultRules(), NO_DESK);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "turnTime"));
-        new Holdout(market, administration, treasury, 1, 1, 0, defaultRules());
+        new Holdout(market, administration, treasury, 1, 1, 0, defaultRules(), NO_DESK);
     }
 
     function test_constructor_stores_the_rules_and_rejects_impossible_ones() public {
@@ -35,8 +38,13 @@ contract HoldoutPhasesTest is HoldoutTest {
             if (i == 2) rules.attemptBlocks = 0;
             if (i == 3) (rules.maxAttempts, rules.attemptBlocks) = (1, 7_999);
             vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, names[i]));
-            new Holdout(market, administration, treasury, 1, 1, 1, rules);
+            new Holdout(market, administration, treasury, 1, 1, 1, rules, NO_DESK);
         }
+    }
+
+    function test_constructor_rejects_a_desk_without_code() public {
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotDeployed.selector, "holdoutDesk", NO_DESK));
+        new Holdout(market, administration, treasury, 1, 1, 1, defaultRules(), NO_DESK);
     }
 
     // ---- open

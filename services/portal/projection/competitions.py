@@ -65,6 +65,9 @@ def _apply_owner_event(old: Competition, fact: events.Fact, time_s: int) -> Comp
             return replace(offered, cancel_until=cancel_until, release_until=release_until)
         case events.InvitationsRequired():
             return replace(old, slots=fact.slots)
+        case events.DeadlineExtended():
+            extended = replace(old, deadline=to_date(fact.deadline), release_from=to_date(fact.release_from))
+            return replace(extended, release_until=to_date(fact.release_until))
         case events.CheckStarted():
             released = _release(old, fact.data, time_s)
             return replace(released, phase=Phase.CHECKING.name, checks=fact.index, check_outcome=None)

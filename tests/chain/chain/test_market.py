@@ -28,9 +28,9 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
-from zarathustra.chain.abi import FACT_CLASSES, GATEWAYS, MODEL_SUBMISSION, encode_call, load_abi
+from zarathustra.chain.abi import DEPLOYMENT_FACTORY, FACT_CLASSES, GATEWAYS, MODEL_SUBMISSION, encode_call, load_abi
 from zarathustra.chain.contracts import COIN, SendingContract
-from zarathustra.chain.deployments.deploy import ORDER, build_creation_code, deploy, plan_deployment
+from zarathustra.chain.deployments.deploy import ORDER, deploy, plan_deployment
 from zarathustra.chain.deployments.releases import DESKS, SECOND, find_desk
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.events.scan import ChainScanner
@@ -113,13 +113,13 @@ async def test_contracts_deploy_at_the_computed_addresses_from_a_used_account(rp
     await mine(rpc, 3)
     first, second = await deploy_market(rpc), await deploy_market(rpc)
     assert first.deployment.model_submission != second.deployment.model_submission
-    assert second.deployment.deployed_at == first.deployment.deployed_at + len((*ORDER, GATEWAYS))
+    assert second.deployment.deployed_at == first.deployment.deployed_at + len((DEPLOYMENT_FACTORY, *ORDER, GATEWAYS))
 
 
 async def test_deployment_fails_if_the_last_contract_has_an_unexpected_address(rpc: HttpRpc) -> None:
     sender = make_sender(rpc, DEV_KEYS[OWNER])
     plan = plan_deployment(sender.address, await sender.fetch_next_nonce(), build_parameters(sender.address))
-    *others, last = (Transaction(None, build_creation_code(step.contract, step.arguments)) for step in plan.steps)
+    *others, last = (Transaction(None, step.code) for step in plan.steps)
     for transaction in (*others, Transaction(sender.address, b"")):  # another program uses the key
         await sender.send(transaction)
     with pytest.raises(Invalid) as caught:

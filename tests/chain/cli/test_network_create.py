@@ -19,7 +19,6 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.public_chains import SEPOLIA
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.administration.founding import DEPLOYMENT_GAS
 from zarathustra.sdk.network.config import load_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -61,16 +60,19 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
         assert "add --yes" in await run(*create, status=2)
         assert not website.exists()
 
-        gas = sum(map(int, re.findall(r"block \d+ (\d+) gas", await run(*create, "--yes"))))
-        assert DEPLOYMENT_GAS / 2 < gas < DEPLOYMENT_GAS
+        assert "send it 0.1 ETH and 5 USDC" in await run(*create, "--yes")
+        (website / "public" / "network.json").unlink()  # as if the command had been killed at its very end
+        again = await run(*create, "--yes")
+        assert "up to about 0 ETH" in again
+        assert not re.search(r"block \d+ \d+ gas", again)
         assert "already has a network" in await run(*create, "--yes", status=1)
         network = load_network(website / "public" / "network.json")
         assert (network.formats, network.engines) == (OPT_IN_FORMATS, ("float32", "exact"))
         assert (network.tokens, network.relayers) == ({"USDC": SEPOLIA.usdc}, ("https://ml.example.org/relayer",))
         (written,) = re.findall("MAX_BONDS='(.*)'", (website / "relayer.env").read_text())
-        for bonds in (written, "USDC=2000"):
+        for bonds in (written, "USDC=5"):
             terms = await fetch_terms(rpc, replace(RELAYER, max_bonds=tuple(bonds.split(","))), SEPOLIA.chain_id)
-            assert terms.get_max_bonds(SEPOLIA.usdc) == 2_000 * 10**6
+            assert terms.get_max_bonds(SEPOLIA.usdc) == 5 * 10**6
         (secret,) = (file for file in website.rglob("*") if file.is_file() and "API-KEY" in file.read_text())
         assert (secret, secret.stat().st_mode & 0o777) == (website / "private" / "rpc-urls", 0o600)
 
@@ -80,6 +82,7 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
             url, node = str(server.make_url("/")), "--set=ETH_RPC_URLS=https://node.example/API-KEY"
             await run("user", "network", "add", "main", url)
             joined = await run("ann", "operator", "init", f"--network={url}", "--domain=ann.example.org", node, "--yes")
+    assert joined.count("gas 0.01 ETH to") == 2
     assert "registered with 0.01 ETH" in joined
     assert "set-gateway my-operator https://ann.example.org" in joined
     assert "COMPOSE_PROFILES='operator,site,tls'" in (tmp_path / "my-operator" / "compose.env").read_text()

@@ -1,24 +1,23 @@
 """Deploys the contracts of earlier releases. Existing networks still run them, but only tests deploy them."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_arguments
-from zarathustra.chain.contract_releases import FIFTH, FOURTH
 from zarathustra.chain.deployments.addresses import compute_contract_address
-from zarathustra.chain.deployments.deploy import Step, plan_deployment
-from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
+from zarathustra.chain.deployments.deploy import ORDER as NEWEST_ORDER
+from zarathustra.chain.deployments.deploy import build_arguments
+from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.factory import Step
 from zarathustra.chain.deployments.releases import FIRST, SECOND, THIRD, Release
 from zarathustra.chain.deployments.wiring import build_center_parameters, build_market_limits, fetch_contracts
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
-from zarathustra.core.types import Address
+from zarathustra.core.types import ZERO_ADDRESS, Address
 
 ORDER: Final = (abi.ADMINISTRATION, abi.GOVERNANCE, abi.AVS_LOGIC, abi.ATTESTATION_CENTER, abi.MODEL_SUBMISSION)
-THIRD_ORDER: Final = (*ORDER[:-1], abi.HOLDOUT, abi.MODEL_SUBMISSION)
 
 
 async def deploy_earlier(
@@ -43,15 +42,16 @@ async def deploy_earlier(
 
 
 def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: DeploymentParameters) -> tuple[Step, ...]:
-    if release in (FOURTH, FIFTH):  # the newest release only appends constructor arguments
-        return tuple(
-            replace(step, arguments=step.arguments[: len(release.load_abi(step.contract).constructor_inputs)])
-            for step in plan_deployment(deployer, nonce, parameters).steps
-        )
-    order = THIRD_ORDER if release is THIRD else ORDER
+    order = [name for name in NEWEST_ORDER if name in release.contracts]
+    if isinstance(parameters.admin, TimelockParameters):
+        order.insert(0, abi.TIMELOCK)
     addresses = {name: compute_contract_address(deployer, nonce + step) for step, name in enumerate(order)}
-    list_arguments = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}[release]
-    arguments = list_arguments(addresses, parameters)
+    early = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}
+    if release in early:
+        arguments = early[release](addresses, parameters)
+    else:  # later releases only append constructor arguments
+        newest = build_arguments({abi.HOLDOUT_DESK: ZERO_ADDRESS, **addresses}, parameters)
+        arguments = {name: newest[name][: len(release.load_abi(name).constructor_inputs)] for name in order}
     return tuple(Step(name, nonce + step, addresses[name], arguments[name]) for step, name in enumerate(order))
 
 

@@ -1,16 +1,28 @@
-"""Deploys all contracts. They refer to each other by addresses that are precomputed from the deployer's nonce."""
+"""Deploys all contracts. They refer to each other by addresses that are precomputed from their factory's nonces."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import astuple, dataclass, replace
-from typing import Final, TypeVar
+from typing import Final
 
 from zarathustra.chain import abi
-from zarathustra.chain.abi import encode_arguments, encode_call, load_abi
-from zarathustra.chain.codec import CodecError
+from zarathustra.chain.abi import Contract, encode_call, load_abi
+from zarathustra.chain.calls import ViewCall, fetch_view
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters, TokenParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, MarketRecord
+from zarathustra.chain.deployments.factory import (
+    OnStep,
+    Progress,
+    Step,
+    fetch_attempts,
+    fetch_first_block,
+    find_or_create,
+    finish,
+    ignore_step,
+    insist,
+    plan_one,
+)
+from zarathustra.chain.deployments.immutables import FIRST_NONCE
 from zarathustra.chain.deployments.releases import MARKET_CONTRACTS
 from zarathustra.chain.deployments.wiring import (
     build_center_parameters,
@@ -21,43 +33,27 @@ from zarathustra.chain.deployments.wiring import (
 )
 from zarathustra.chain.deposits import fetch_min_fee, fetch_prize_cap
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.port import Receipt
-from zarathustra.chain.sending.transactions import Sender, Transaction
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.chain.sending.transactions import Sender
+from zarathustra.core.errors import Invalid
 from zarathustra.core.project import FIRST_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-
-# The contracts are already paid for when we read them back, so retry while a node lags or restarts.
-READ_ATTEMPTS: Final = 30
-READ_PAUSE_S: Final = 1.0
 
 ORDER: Final = (
     abi.ADMINISTRATION,
     abi.GOVERNANCE,
     abi.AVS_LOGIC,
     abi.ATTESTATION_CENTER,
+    abi.HOLDOUT_DESK,
     abi.HOLDOUT,
     abi.PROJECT_DESK,
     abi.MODEL_SUBMISSION,  # last, because its constructor checks the links between the others
 )
 
-T = TypeVar("T")
-
-
-@dataclass(frozen=True)
-class Step:
-    """One contract to deploy, with its precomputed address and its constructor arguments."""
-
-    contract: str
-    nonce: int
-    address: Address
-    arguments: tuple[object, ...]
-
 
 @dataclass(frozen=True)
 class Plan:
-    """The contracts that an account will deploy with consecutive nonces."""
+    """The contracts that a factory or an account will deploy with consecutive nonces."""
 
     deployer: Address
     parameters: DeploymentParameters
@@ -73,13 +69,9 @@ def plan_deployment(deployer: Address, first_nonce: int, parameters: DeploymentP
     has_timelock = isinstance(parameters.admin, TimelockParameters)
     names = (abi.TIMELOCK, *ORDER) if has_timelock else ORDER
     addresses = {name: compute_contract_address(deployer, first_nonce + step) for step, name in enumerate(names)}
-    arguments = _build_arguments(addresses, parameters)
+    arguments = build_arguments(addresses, parameters)
     steps = [Step(name, first_nonce + step, addresses[name], arguments[name]) for step, name in enumerate(names)]
     return Plan(deployer, parameters, tuple(steps))
-
-
-def ignore_step(_step: Step, _receipt: Receipt) -> None:
-    """Do nothing. This is the default `on_step` callback."""
 
 
 async def deploy(
@@ -88,50 +80,82 @@ async def deploy(
     parameters: DeploymentParameters,
     *,
     chain_id: int,
-    on_step: Callable[[Step, Receipt], None] = ignore_step,
+    on_step: OnStep = ignore_step,
+    may_reuse: bool = False,
 ) -> DeploymentRecord:
-    """Deploy all contracts with consecutive nonces, then verify them on chain. The deployer gets no role.
+    """Deploy all contracts, or the rest of this key's unfinished deployment, and verify them. The key gets no role.
 
-    The key must send nothing else meanwhile. `on_step` is called after each contract.
+    `on_step` is called after each transaction. With `may_reuse`, a finished deployment that nobody has used is returned
+    too, because its run may have stopped before it saved the result.
 
     Raises Invalid(BAD_SETTING) before sending anything if a parameter does not fit its Solidity type, Invalid(REVERTED)
-    if a constructor reverts, and Invalid(WRONG_DEPLOYMENT) if a contract differs from the plan. After a failure, the
-    contracts deployed so far are useless, and the deployment must start over.
+    if a constructor reverts, and Invalid(WRONG_DEPLOYMENT) if a contract differs from the plan.
     """
-    plan = plan_deployment(sender.address, await sender.fetch_next_nonce(), parameters)
-    codes = [build_creation_code(step.contract, step.arguments) for step in plan.steps]
-    blocks = []
-    for step, code in zip(plan.steps, codes, strict=True):
-        mined = await sender.send(Transaction(None, code))
-        await _require_nonce(sender, step)
-        blocks.append(mined.receipt.block_number)
-        on_step(step, mined.receipt)
+    progress = await fetch_progress(rpc, sender.address, parameters, chain_id=chain_id, may_reuse=may_reuse)
+    finished = await finish(sender, rpc, progress, on_step=on_step)
+    return await insist(lambda: _fetch_new_record(rpc, finished, sender.address, parameters, chain_id))
 
-    record = DeploymentRecord(
-        chain_id=chain_id,
-        deployer=sender.address,
-        deployed_at=min(blocks),
-        contracts=await insist(lambda: fetch_contracts(rpc, plan.addresses)),
-        parameters=parameters,
+
+async def fetch_progress(
+    rpc: Rpc, deployer: Address, parameters: DeploymentParameters, *, chain_id: int, may_reuse: bool
+) -> Progress:
+    """Return the attempt that `deploy` would continue, or a new one."""
+
+    def plan(factory: Address) -> tuple[Step, ...]:
+        planned = plan_deployment(factory, FIRST_NONCE, parameters)
+        nonce, governance = FIRST_NONCE + len(planned.steps), planned.addresses[abi.GOVERNANCE]
+        return (*planned.steps, Step(abi.GATEWAYS, nonce, compute_contract_address(factory, nonce), (governance,)))
+
+    *earlier, new = await fetch_attempts(rpc, deployer, plan)
+    for progress in earlier:
+        if progress.remaining or (may_reuse and await _is_unused(rpc, progress, deployer, parameters, chain_id)):
+            return progress
+    return new
+
+
+async def _is_unused(
+    rpc: Rpc, finished: Progress, deployer: Address, parameters: DeploymentParameters, chain_id: int
+) -> bool:
+    """Return whether a deployment has its initial parameters and roles, and neither operators nor projects."""
+    governance, market = (
+        Contract(load_abi(name), finished.addresses[name]) for name in (abi.GOVERNANCE, abi.MODEL_SUBMISSION)
     )
-    await insist(lambda: validate_new_deployment(rpc, record))
-    return await add_gateways(sender, rpc, record, on_step=on_step)
+    for view in (
+        ViewCall(governance, "operatorAt", (0,)),
+        ViewCall(governance, "latestVersion"),
+        ViewCall(market, "projectCount"),
+    ):
+        if view.parse(await fetch_view(rpc, view))[0] not in (0, ZERO_ADDRESS):
+            return False
+    try:
+        await _fetch_new_record(rpc, finished, deployer, parameters, chain_id)
+    except Invalid as error:
+        if error.reason is not Reason.WRONG_DEPLOYMENT:
+            raise
+        return False
+    return True
+
+
+async def _fetch_new_record(
+    rpc: Rpc, finished: Progress, deployer: Address, parameters: DeploymentParameters, chain_id: int
+) -> DeploymentRecord:
+    contracts = await fetch_contracts(rpc, finished.addresses)
+    gateways, block = contracts.pop(abi.GATEWAYS), await fetch_first_block(rpc, finished)
+    record = DeploymentRecord(chain_id, deployer, block, contracts, parameters, gateways=gateways)
+    await validate_new_deployment(rpc, record)
+    return record
 
 
 async def add_gateways(
-    sender: Sender, rpc: Rpc, record: DeploymentRecord, *, on_step: Callable[[Step, Receipt], None] = ignore_step
+    sender: Sender, rpc: Rpc, record: DeploymentRecord, *, on_step: OnStep = ignore_step
 ) -> DeploymentRecord:
     """Deploy the Gateways contract for a deployment of any release, and return the updated deployment record.
 
-    Any account may do this. Raises Invalid(WRONG_DEPLOYMENT) if its key sends another transaction meanwhile.
+    Any account may do this, and it is safe to repeat.
     """
-    nonce = await sender.fetch_next_nonce()
-    address = compute_contract_address(sender.address, nonce)
-    step = Step(abi.GATEWAYS, nonce, address, (record.addresses[abi.GOVERNANCE],))
-    mined = await sender.send(Transaction(None, build_creation_code(step.contract, step.arguments)))
-    await _require_nonce(sender, step)
-    on_step(step, mined.receipt)
-    deployed = await insist(lambda: fetch_contracts(rpc, {abi.GATEWAYS: address}))
+    plan = plan_one(abi.GATEWAYS, record.addresses[abi.GOVERNANCE])
+    finished = await find_or_create(sender, rpc, plan, on_step=on_step)
+    deployed = await insist(lambda: fetch_contracts(rpc, finished.addresses))
     return replace(record, gateways=deployed[abi.GATEWAYS])
 
 
@@ -142,24 +166,24 @@ async def deploy_market(
 
     The new market shares the deployment's operators and copies the first market's limits. It uses the newest contract
     code, so it supports competitions even if the first market does not. It cannot request evaluations until the call
-    from `administration.admit_market` is executed. The deploying key must send no other transaction meanwhile. Raises
+    from `administration.admit_market` is executed. A repeated call pays only for the missing contracts. Raises
     Invalid(BAD_SETTING | REVERTED | WRONG_DEPLOYMENT) for the same causes as `deploy`, and Invalid(EARLIER_CONTRACTS)
     if the deployment does not support several markets.
 
     ETH and `tokens` keep the minimum fees and prize caps that they have in the newest market so far.
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
-    nonce = await sender.fetch_next_nonce()
-    own = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(MARKET_CONTRACTS)}
     parameters = replace(record.parameters, tokens=await _fetch_tokens(rpc, record, tokens), coin_prize_cap=Wei(0))
-    arguments = _build_arguments(record.addresses | own, parameters, market=number)
-    blocks = []
-    for step, name in enumerate(MARKET_CONTRACTS):
-        mined = await sender.send(Transaction(None, build_creation_code(name, arguments[name])))
-        await _require_nonce(sender, Step(name, nonce + step, own[name], arguments[name]))
-        blocks.append(mined.receipt.block_number)
 
-    market = MarketRecord(number, min(blocks), await insist(lambda: fetch_contracts(rpc, own)))
+    def plan(factory: Address) -> list[Step]:
+        nonces = dict(enumerate(MARKET_CONTRACTS, FIRST_NONCE))
+        own = {name: compute_contract_address(factory, nonce) for nonce, name in nonces.items()}
+        arguments = build_arguments(record.addresses | own, parameters, market=number)
+        return [Step(name, nonce, own[name], arguments[name]) for nonce, name in nonces.items()]
+
+    finished = await find_or_create(sender, rpc, plan)
+    contracts = await insist(lambda: fetch_contracts(rpc, finished.addresses))
+    market = MarketRecord(number, await insist(lambda: fetch_first_block(rpc, finished)), contracts)
     markets = sorted((*record.markets, market), key=lambda one: one.number)
     extended = replace(record, markets=tuple(markets))
     await insist(lambda: validate_deployment(rpc, extended))
@@ -177,47 +201,12 @@ async def _fetch_tokens(rpc: Rpc, record: DeploymentRecord, tokens: Iterable[Add
     return tuple(found)
 
 
-async def insist(read: Callable[[], Awaitable[T]], *, pause_s: float = READ_PAUSE_S) -> T:
-    """Call `read`, retrying on Retry up to READ_ATTEMPTS times. The last attempt's error propagates."""
-    for _ in range(READ_ATTEMPTS - 1):
-        try:
-            return await read()
-        except Retry:
-            await asyncio.sleep(pause_s)
-    return await read()
-
-
-def build_creation_code(name: str, arguments: tuple[object, ...]) -> bytes:
-    """Return a contract's bytecode followed by its ABI-encoded constructor arguments.
-
-    Raises Invalid(BAD_SETTING) if an argument does not fit its Solidity type.
-    """
-    contract = load_abi(name)
-    try:
-        return contract.bytecode + encode_arguments(contract.constructor_inputs, arguments)
-    except CodecError as error:
-        raise Invalid(Reason.BAD_SETTING, "encode constructor", contract=name, cause=error) from error
-
-
-async def _require_nonce(sender: Sender, step: Step) -> None:
-    """Raise Invalid(WRONG_DEPLOYMENT) if another program used one of our nonces, which shifts all later addresses."""
-    used = await sender.fetch_next_nonce() - 1
-    if used != step.nonce:
-        raise Invalid(
-            Reason.WRONG_DEPLOYMENT,
-            "another program used this key: a contract is not at the computed address",
-            contract=step.contract,
-            nonce=used,
-            expected=step.nonce,
-        )
-
-
 def _list_initial_tokens(parameters: DeploymentParameters) -> tuple[TokenParameters, ...]:
     coin = TokenParameters(ZERO_ADDRESS, parameters.coin_min_fee, parameters.coin_prize_cap)
     return (coin, *parameters.tokens) if coin.prize_cap else parameters.tokens
 
 
-def _build_arguments(
+def build_arguments(
     addresses: dict[str, Address], parameters: DeploymentParameters, *, market: int = FIRST_MARKET
 ) -> dict[str, tuple[object, ...]]:
     """Return each contract's constructor arguments, in the order of its Solidity signature."""
@@ -256,6 +245,7 @@ def _build_arguments(
             ),
             build_center_parameters(parameters),
         ),
+        abi.HOLDOUT_DESK: (),
         abi.HOLDOUT: (
             addresses[abi.MODEL_SUBMISSION],
             addresses[abi.ADMINISTRATION],
@@ -271,6 +261,7 @@ def _build_arguments(
                 parameters.competition_attempt_blocks,
                 parameters.competition_attempts,
             ),
+            addresses[abi.HOLDOUT_DESK],
         ),
         abi.PROJECT_DESK: (
             addresses[abi.ADMINISTRATION],

@@ -1,7 +1,7 @@
 """Reads and writes deployment files: those in `contracts/deployments`, inside network files, and DEPLOYMENT_FILE.
 
     {
-      "format": "deployment/4",
+      "format": "deployment/5",
       "chain_id": 31337,
       "deployer": "0x…",
       "deployed_at": 12,                                  the block of the first contract
@@ -20,6 +20,7 @@ A deployment with several markets has one more key:
 A file is written in the oldest format that can hold it, so that earlier releases can still read it. Without any
 Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
 "deployment/3" has a Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees.
+"deployment/5" also lists HoldoutDesk.
 
 "contracts" may list Gateways in any format, because that contract can be added to any deployment. Releases 0.2.0 and
 0.3.0 ignore it. Release 0.1.0 rejects unknown names, so its programs keep their old file.
@@ -50,7 +51,7 @@ from zarathustra.chain.deployments.deploy_parameters import (
     parse_count,
     parse_plain_parameters,
 )
-from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, Release, compute_gateways_code, find_release
+from zarathustra.chain.deployments.releases import DESKS, MARKET_CONTRACTS, Release, compute_gateways_code, find_release
 from zarathustra.chain.deployments.roles import Role, RoleHolders
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Deployment, LaterMarket
@@ -65,10 +66,11 @@ FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"
 HOLDOUT_FORMAT: Final = "deployment/3"
 GUARANTEE_FORMAT: Final = "deployment/4"
-FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT)
+DESKS_FORMAT: Final = "deployment/5"
+FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT, DESKS_FORMAT)
 MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
-OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, abi.PROJECT_DESK, abi.GATEWAYS)
+OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, *DESKS, abi.GATEWAYS)
 REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name not in OPTIONAL_CONTRACTS)
 MAX_MARKET: Final = 255
 
@@ -242,6 +244,8 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
 
 def _choose_format(record: DeploymentRecord) -> str:
     names = {*record.contracts, *(name for market in record.markets for name in market.contracts)}
+    if abi.HOLDOUT_DESK in names:
+        return DESKS_FORMAT
     if abi.PROJECT_DESK in names:
         return GUARANTEE_FORMAT
     if abi.HOLDOUT in names:
@@ -250,7 +254,8 @@ def _choose_format(record: DeploymentRecord) -> str:
 
 
 def _list_parameters(version: str) -> list[str]:
-    later = {GUARANTEE_FORMAT: (), HOLDOUT_FORMAT: GUARANTEE_FIELDS}.get(version, HOLDOUT_FIELDS + GUARANTEE_FIELDS)
+    missing = {DESKS_FORMAT: (), GUARANTEE_FORMAT: (), HOLDOUT_FORMAT: GUARANTEE_FIELDS}
+    later = missing.get(version, HOLDOUT_FIELDS + GUARANTEE_FIELDS)
     return [name for name in PLAIN_FIELDS if name not in later]
 
 
@@ -290,7 +295,7 @@ def parse_document(document: Any) -> DeploymentRecord:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
     has_markets = found == MARKETS_FORMAT or (found != FORMAT and "markets" in document)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
-    contracts = _parse_contracts_by_name(document["contracts"], (*abi.CONTRACTS, abi.PROJECT_DESK, abi.GATEWAYS))
+    contracts = _parse_contracts_by_name(document["contracts"], (*abi.CONTRACTS, *DESKS, abi.GATEWAYS))
     gateways = contracts.pop(abi.GATEWAYS, None)
     record = DeploymentRecord(
         chain_id=parse_count("chain_id", document["chain_id"]),

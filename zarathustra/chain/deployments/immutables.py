@@ -55,7 +55,7 @@ def list_immutables(
             "market": market,
             "administration": administration,
             "treasury": parameters.treasury,
-            "_desk": compute_contract_address(holdout, FIRST_NONCE),
+            "_desk": addresses.get(abi.HOLDOUT_DESK) or compute_contract_address(holdout, FIRST_NONCE),
             "_releaseDelay": parameters.release_delay_s,
             "_claimTime": parameters.claim_time_s,
             "_turnTime": parameters.turn_time_s,

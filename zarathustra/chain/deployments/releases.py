@@ -25,9 +25,9 @@ def find_release(
     parameters: DeploymentParameters,
 ) -> Release:
     """Return the release whose code matches `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT) if none does."""
-    listed = (abi.HOLDOUT in code_hashes, abi.PROJECT_DESK in code_hashes)
+    listed = (abi.HOLDOUT in code_hashes, abi.PROJECT_DESK in code_hashes, abi.HOLDOUT_DESK in code_hashes)
     for release in reversed(RELEASES):  # the newest wins if two releases have the same contracts
-        if (release.has_holdout, release.has_separate_desk) != listed:
+        if (release.has_holdout, release.has_separate_desk, release.has_separate_holdout_desk) != listed:
             continue
         codes = compute_codes(release, chain_id, addresses, parameters)
         if all(keccak(codes[name]) == code_hash for name, code_hash in code_hashes.items()):
@@ -59,8 +59,8 @@ def find_desk(
 ) -> tuple[Address, bytes] | None:
     """Return the address and expected code of one of the DESKS, or None if this release does not have it.
 
-    The deployment file does not list a desk that its caller creates: HoldoutDesk, and ProjectDesk before 0.4.0. Such a
-    desk must be verified separately, because the caller's code hash covers only its address.
+    The deployment file does not list a desk that its caller creates: HoldoutDesk in 0.5.0, and ProjectDesk before
+    0.4.0. Such a desk must be verified separately, because the caller's code hash covers only its address.
     """
     caller, values = DESKS[desk], _list_immutables(release, chain_id, addresses, parameters)
     if caller not in release.contracts or "_desk" not in release.load_abi(caller).template.immutables:
@@ -71,6 +71,6 @@ def find_desk(
 def _list_immutables(
     release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> Mapping[str, Immutables]:
-    """Return a release's immutables. `addresses` may include the ProjectDesk of another market's release."""
+    """Return a release's immutables. `addresses` may include the desks of another market's release."""
     own = {name: address for name, address in addresses.items() if name in release.contracts}
     return list_immutables(chain_id, own, parameters)

@@ -138,7 +138,7 @@ async def fetch_contracts(rpc: Rpc, addresses: dict[str, Address]) -> dict[str, 
     Raises Retry(RPC_ERROR) if an address has no code yet, which means that the node lags behind the one that mined it.
     """
     head = await fetch_head(rpc)
-    codes = await _fetch_codes(rpc, head.block_hash, list(addresses.values()))
+    codes = await fetch_codes(rpc, head.block_hash, list(addresses.values()))
     if not all(codes):
         raise Retry(Reason.RPC_ERROR, "node does not have all contracts yet", head=head.number)
     return {
@@ -173,7 +173,7 @@ def list_desks(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:
 
 
 async def _validate_code(rpc: Rpc, block: BlockHash, contracts: Sequence[tuple[str, DeployedContract]]) -> None:
-    codes = await _fetch_codes(rpc, block, [contract.address for _name, contract in contracts])
+    codes = await fetch_codes(rpc, block, [contract.address for _name, contract in contracts])
     for (name, contract), code in zip(contracts, codes, strict=True):
         place = {"contract": name, "address": format_data(contract.address)}
         if not code:
@@ -196,7 +196,8 @@ async def _validate_market_numbers(rpc: Rpc, block: BlockHash, record: Deploymen
             raise Invalid(Reason.WRONG_DEPLOYMENT, "market has another number", number=market.number)
 
 
-async def _fetch_codes(rpc: Rpc, block: BlockHash, addresses: Sequence[Address]) -> list[bytes]:
+async def fetch_codes(rpc: Rpc, block: BlockHash, addresses: Sequence[Address]) -> list[bytes]:
+    """Return the code at each address, which is empty if there is no contract."""
     at = {"blockHash": format_data(block)}
     return await rpc.call_many([Call("eth_getCode", (format_data(address), at), parse_data) for address in addresses])
 

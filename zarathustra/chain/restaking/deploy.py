@@ -6,19 +6,20 @@ from pathlib import Path
 from typing import Any, Final
 
 from zarathustra.chain.abi import EIGENLAYER_ADAPTER
-from zarathustra.chain.deployments.addresses import compute_contract_address, format_address
-from zarathustra.chain.deployments.deploy import build_creation_code
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import (
     EIGENLAYER_TABLE,
     DeploymentParameters,
     load_toml,
     parse_account,
 )
+from zarathustra.chain.deployments.factory import Planner, fetch_attempts, find_or_create, plan_one
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.restaking import eigenlayer
-from zarathustra.chain.sending.transactions import Sender, Transaction
+from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
@@ -28,6 +29,7 @@ WAIVER: Final = "allow_short_delays"
 TEST_CHAINS: Final = {11_155_111: "Sepolia", 560_048: "Hoodi", 31_337: "a local chain"}
 BURN_ADDRESS: Final = Address(bytes.fromhex("0e16e4".zfill(40)))  # EigenLayer refuses it as a recipient
 ETHER_DECIMALS: Final = 18
+INSTALLATION: Final = GasUse(300_000, slots=8)  # the adapter's records in EigenLayer, and the call that activates it
 
 
 @dataclass(frozen=True)
@@ -141,8 +143,20 @@ def _bad_setting_error(problem: str) -> Invalid:
 async def deploy_adapter(sender: Sender, governance: Address, chosen: AdapterParameters) -> Address:
     """Deploy EigenLayerAdapter, which has no effect until administrators set it as the source of restaked funds.
 
-    The deploying key must send no other transaction meanwhile.
+    If the key has recently deployed one with these parameters, that one is returned.
     """
+    finished = await find_or_create(sender, sender.rpc, _plan_adapter(governance, chosen))
+    return finished.addresses[EIGENLAYER_ADAPTER]
+
+
+async def fetch_adapter_gas(
+    rpc: Rpc, deployer: Address, governance: Address, chosen: AdapterParameters
+) -> list[GasUse]:
+    """Return the allowances for what remains of an adapter's deployment, and for making it the stake source."""
+    furthest, *_ = await fetch_attempts(rpc, deployer, _plan_adapter(governance, chosen))
+    return [*(step.gas for step in furthest.remaining), INSTALLATION]
+
+
+def _plan_adapter(governance: Address, chosen: AdapterParameters) -> Planner:
     arguments = (governance, chosen.allocation_manager, chosen.strategy, chosen.recipient, chosen.metadata_uri)
-    await sender.send(Transaction(None, build_creation_code(EIGENLAYER_ADAPTER, (*arguments, chosen.options))))
-    return compute_contract_address(sender.address, await sender.fetch_next_nonce() - 1)
+    return plan_one(EIGENLAYER_ADAPTER, *arguments, chosen.options)

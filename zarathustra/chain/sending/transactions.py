@@ -123,6 +123,11 @@ class Sender:
         """The sending address."""
         return Address(bytes.fromhex(self._account.address[2:]))
 
+    @property
+    def rpc(self) -> Rpc:
+        """The client that it sends with."""
+        return self._rpc
+
     async def simulate(self, transaction: Transaction) -> bytes:
         """Run a transaction with `eth_call` at the latest block. Raises Invalid(REVERTED) with the error's name."""
         with explain_reverts("the transaction would revert"):

@@ -32,7 +32,7 @@ def deploy_adapter(parameters: Path, network: NetworkFile, account: Account, as_
     """Deploy an EigenLayer adapter from the table [eigenlayer] in PARAMETERS (TOML), and make it the stake source.
 
     If your account may only propose to the timelock, that call is scheduled. If it has no role, the command prints
-    what an administrator must run. It is safe to run again: an adapter that is in use or scheduled is kept.
+    what an administrator must run. It is safe to run again: it does not pay for the same adapter twice.
     """
     chosen = load_adapter_parameters(parameters)
     if chosen is None:

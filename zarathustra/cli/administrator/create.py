@@ -19,7 +19,7 @@ from zarathustra.chain.deployments.deploy_parameters import (
 from zarathustra.chain.public_chains import PUBLIC_CHAINS
 from zarathustra.chain.restaking.deploy import load_adapter_parameters
 from zarathustra.cli import start
-from zarathustra.cli.administrator.deploy import echo_step, finish_with_adapter, save_or_print_record
+from zarathustra.cli.administrator.deploy import echo_step, finish_deployment
 from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, account_options, json_option
 from zarathustra.cli.hosting import image_option, parse_domain
 from zarathustra.cli.reader.config import adopt_network
@@ -29,7 +29,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import read_text
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.administration.founding import Founding, check_founding
-from zarathustra.sdk.administration.website import USDC_BONDS, WebsiteFolder
+from zarathustra.sdk.administration.website import WebsiteFolder
 from zarathustra.sdk.network.config import NetworkFile
 
 MAX_URLS_BYTES: Final = 16_384
@@ -62,7 +62,7 @@ MAX_URLS_BYTES: Final = 16_384
     type=click.Choice(["production", "test"]),
     default="production",
     show_default=True,
-    help="`test` has small stakes, and delays of minutes instead of days. Mainnet refuses it.",
+    help="`test` needs only small amounts, and has short delays. Mainnet refuses it.",
 )
 @click.option("--parameters", type=FILE, help="A TOML file with the roles and parameters that differ from the preset.")
 @click.option("--usdc", type=ADDRESS, help="The token to call USDC on a test chain. Default: Circle's, on Sepolia.")
@@ -75,8 +75,7 @@ def create(domain: str, account: Account, parameters: Path | None, yes: bool, as
 
     The network has every current format, pays prizes in ETH and USDC, and works as soon as its founding operators have
     registered. Your account pays for the deployment, and gets every role that --parameters does not give to another.
-    Do not use it for anything else meanwhile. If the deployment fails, run the command again. It then starts over, and
-    pays for all contracts again.
+    If the command stops early, run it again with the same key: it pays only for the missing contracts.
     """
     steps, folder = Steps(as_json=as_json), WebsiteFolder(Path(domain))
     founding = _build_founding(domain, account, options)
@@ -84,7 +83,7 @@ def create(domain: str, account: Account, parameters: Path | None, yes: bool, as
     eigenlayer = load_adapter_parameters(parameters) if parameters else None
     urls = _read_urls(options["rpc_url_file"]) if options["rpc_url_file"] else founding.public_rpc_urls
     folder.validate_unused()
-    cost = asyncio.run(check_founding(founding, urls))
+    cost = asyncio.run(check_founding(founding, urls, parameters=chosen, eigenlayer=eigenlayer))
     _show_plan(steps, founding, chosen)
     steps.add("gas", f"up to about {format_ether(cost)}")
     if not yes:
@@ -95,11 +94,10 @@ def create(domain: str, account: Account, parameters: Path | None, yes: bool, as
     key, chain_id, on_step = account.unlock(), founding.chain.chain_id, partial(echo_step, as_json=as_json)
     folder.prepare(start.FOLDER / "deploy" / "compose", urls)
     record = asyncio.run(deploy_contracts(urls, key, chosen, chain_id=chain_id, on_step=on_step, eigenlayer=eigenlayer))
-    save_or_print_record(record, partial(folder.finish, founding, image=":".join(options["image"])))
-    if eigenlayer is not None:
-        installed, rows = finish_with_adapter(NetworkFile(urls, "", record), key, eigenlayer, folder.network_file)
-        for name, text in rows.items():
-            steps.add(name, text, eigenlayer=installed)
+    write = partial(folder.finish, founding, image=":".join(options["image"]))
+    installed, rows = finish_deployment(NetworkFile(urls, "", record), key, eigenlayer, write, folder.network_file)
+    for name, text in rows.items():
+        steps.add(name, text, eigenlayer=installed)
     _show_next_steps(steps, founding, folder)
 
 
@@ -137,7 +135,8 @@ def _show_plan(steps: Steps, founding: Founding, chosen: DeploymentParameters) -
 
 def _show_next_steps(steps: Steps, founding: Founding, folder: WebsiteFolder) -> None:
     steps.add("website", f"{folder.path} (back it up)", folder=str(folder.path), network=str(folder.network_file))
-    funds, relayer = f"2 ETH and {USDC_BONDS:,} USDC" if founding.usdc else "2 ETH", folder.relayer_address
+    usdc = f" and {founding.funding.usdc_bonds:,} USDC" if founding.usdc else ""
+    funds, relayer = f"{founding.funding.relayer_eth} ETH{usdc}", folder.relayer_address
     steps.add("relayer", f"{format_address(relayer)}: send it {funds}", relayer=relayer)
     steps.add("start it with", f"cd {folder.path} && docker compose up -d")
     steps.add("operators run", f"zarathustra operator init --network {founding.url} --domain THEIR-DOMAIN")

@@ -12,9 +12,9 @@ from typing import Any, Final
 import click
 
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.chain.deployments.deploy import Step
 from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, to_document
+from zarathustra.chain.deployments.factory import Step
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.restaking.deploy import AdapterParameters, load_adapter_parameters
 from zarathustra.cli.administrator.adapter import install_adapter
@@ -28,7 +28,7 @@ from zarathustra.cli.context import (
     echo_command_result,
     json_option,
 )
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import WriteFile, reserve_file
 from zarathustra.formats.architecture import ENGINES
@@ -122,8 +122,8 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     """Deploy all contracts with PARAMETERS (TOML), and write the deployment file.
 
     `contracts/deployments/example.toml` lists all parameters. The command first checks that the chain's randomness and
-    block numbers suit the protocol. Your account pays for eight or nine transactions and gets no role; do not use it
-    for anything else meanwhile. If the command fails before it writes the file, run it again from the start.
+    block numbers suit the protocol. Your account pays for ten or eleven transactions and gets no role. If the
+    command stops early, run it again with the same key: it pays only for the missing contracts.
 
     If PARAMETERS has an [eigenlayer] table, the command continues like `zarathustra admin deploy-adapter`. To open a
     public network with a website, use `zarathustra network create` instead.
@@ -151,13 +151,11 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
             eigenlayer=eigenlayer,
         )
         record = asyncio.run(work)
-        save_or_print_record(record, write)
-
-    document, rows = to_document(record), describe_deployment(record) | {"written to": outputs.deployment}
-    if eigenlayer is not None:
         network = NetworkFile(outputs.rpc_urls, "", record)
-        installed, more_rows = finish_with_adapter(network, key, eigenlayer, outputs.deployment)
-        document, rows = document | {"eigenlayer": installed}, rows | more_rows
+        installed, adapter_rows = finish_deployment(network, key, eigenlayer, write, outputs.deployment)
+
+    document = to_document(record) | ({"eigenlayer": installed} if installed else {})
+    rows = describe_deployment(record) | {"written to": outputs.deployment} | adapter_rows
     echo_command_result(document, rows, as_json=as_json)
 
 
@@ -167,15 +165,21 @@ def echo_step(step: Step, receipt: Receipt, *, as_json: bool) -> None:
     click.echo(line, err=as_json)
 
 
-def finish_with_adapter(
-    network: NetworkFile, key: EcdsaSecretKey, chosen: AdapterParameters, written: Path
+def finish_deployment(
+    network: NetworkFile, key: EcdsaSecretKey, adapter: AdapterParameters | None, write: Write, written: Path
 ) -> tuple[dict[str, object], dict[str, object]]:
-    """Call `install_adapter` for a new deployment, and say how to continue if that fails."""
+    """Install the adapter, if any, and write a new deployment's files. Return the result of `install_adapter`.
+
+    The files come last, because the command refuses to run again once they exist.
+    """
     try:
-        return install_adapter(network, key, chosen)
-    except ZarathustraError:
+        result = install_adapter(network, key, adapter) if adapter else ({}, {})
+    except Invalid:  # running it again would not help, and the network works without an adapter
+        save_or_print_record(network.record, write)
         click.echo(f"{written} is written. Continue with `zarathustra admin deploy-adapter`.", err=True)
         raise
+    save_or_print_record(network.record, write)
+    return result
 
 
 def describe_deployment(record: DeploymentRecord) -> dict[str, object]:

@@ -23,7 +23,7 @@ from zarathustra.sdk.network.config import NetworkFile, dump_network
 def deploy_gateways(network: NetworkFile, account: Account, out: Path, as_json: bool) -> None:
     """Add the Gateways contract, in which operators publish their gateways' URLs, to an older deployment.
 
-    The contract has no administrator, so any account may run this. It pays for one transaction. Give the new file to
+    The contract has no administrator, so any account may run this. It pays for two transactions. Give the new file to
     all operators and users; releases from 0.2.0 on can read it. Each operator then runs `zarathustra operator
     set-gateway`.
     """

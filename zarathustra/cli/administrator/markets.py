@@ -31,10 +31,11 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
     """Deploy an additional market, numbered NUMBER, for the network's operators.
 
     Existing projects continue in their own markets. The new market supports hidden test sets, even if the older ones do
-    not. Your account pays for four transactions and gets no role. Operators then restart their services with the new
+    not. Your account pays for six transactions and gets no role. Operators then restart their services with the new
     file's deployment. After `zarathustra admin admit-market`, everybody else can use the new file.
 
-    ETH and the network file's tokens keep their minimum fees and prize caps.
+    ETH and the network file's tokens keep their minimum fees and prize caps. If the command stops early, run it again
+    with the same key: it pays only for the missing contracts.
     """
     if number in [market.number for market in network.record.markets]:
         raise Invalid(Reason.BAD_SETTING, "the network file already has a market with this number", number=number)

@@ -15,7 +15,7 @@ import click
 
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.chain.deployments.deploy import insist
+from zarathustra.chain.deployments.factory import insist
 from zarathustra.chain.sending.flights import Transaction
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.chain.stored import OperatorStatus
@@ -38,7 +38,14 @@ from zarathustra.runtime.settings import PREFIX, load_settings
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.operators.compose import ENV_FILE, Compose
-from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
+from zarathustra.sdk.operators.joining import (
+    Costs,
+    add_restaking,
+    choose_gas_money,
+    fetch_costs,
+    fetch_obstacles,
+    register_keys,
+)
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.sdk.operators.kubernetes import VALUES_FILE, Kubernetes
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, restake
@@ -80,9 +87,8 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
 @click.option(
     "--gas",
     type=AMOUNT,
-    default="0.1 ETH",
-    show_default=True,
-    help="Gas money for the signing account and the keeper's account, each.",
+    help="Gas money for the signing account and the keeper's account, each. Default: 0.1 ETH, or 0.01 ETH on a public "
+    "test chain whose minimum stake is at most that.",
 )
 @image_option
 @click.option("--namespace", default="zarathustra", show_default=True, help="The Kubernetes namespace.")
@@ -329,7 +335,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         settings=settings,
         token=token,
         stake=stake,
-        gas=options["gas"],
+        gas=choose_gas_money(network.record) if options["gas"] is None else options["gas"],
         percent=options["percent"],
     )
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
-from zarathustra.chain.deployments.deploy import insist
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.factory import insist
 from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.governing.administration import (

@@ -4,9 +4,10 @@ from collections.abc import Callable, Sequence
 
 from zarathustra.chain import abi
 from zarathustra.chain.calls import fetch_head
-from zarathustra.chain.deployments.deploy import Step, deploy, insist
+from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.factory import Step, insist
 from zarathustra.chain.deployments.fitness import TESTED_BLOCKS, validate_chain
 from zarathustra.chain.governing.administration import set_stake_source
 from zarathustra.chain.nodes.rpc import HttpRpc, validate_chain_id
@@ -43,6 +44,8 @@ async def deploy_contracts(
 ) -> DeploymentRecord:
     """Deploy all contracts and verify them on chain. Raises Invalid if a deployment or its verification fails.
 
+    A repeated call with the same key and parameters continues that deployment, unless somebody has started to use it.
+
     Before sending anything, it raises Invalid(BAD_SETTING) if the node is not on `chain_id`, and Invalid(UNFIT_CHAIN)
     if the chain cannot supply randomness for evaluation seeds. If the chain is too new to have enough blocks for the
     randomness check, that check is repeated after the deployment. The `eigenlayer` parameters are validated before
@@ -54,7 +57,7 @@ async def deploy_contracts(
         if eigenlayer is not None:
             await validate_eigenlayer(rpc, eigenlayer, parameters)
         sender = Sender(rpc, key.reveal(), chain_id=chain_id, on_intent=log_intent, poll_s=poll_seconds)
-        record = await deploy(sender, rpc, parameters, chain_id=chain_id, on_step=on_step)
+        record = await deploy(sender, rpc, parameters, chain_id=chain_id, on_step=on_step, may_reuse=True)
         if tested < TESTED_BLOCKS:
             await insist(lambda: validate_chain(rpc))
         return record
@@ -86,7 +89,7 @@ async def _list_scheduled_sources(administrator: Administrator) -> list[Address]
     record = administrator.record
     if abi.TIMELOCK not in record.addresses:
         return []
-    operations = await administrator.reader.fetch_operations(on_gap=lambda _: None)  # at worst, we deploy a second one
+    operations = await administrator.reader.fetch_operations(on_gap=lambda _: None)  # at worst, we miss another key's
     calls = [call for found in operations if found.state in PENDING for call in found.operation.calls]
     sources = {Address(call.data[-20:].rjust(20, b"\0")): call for call in calls}
     return [source for source, call in sources.items() if call == set_stake_source(source).to_timelock_call(record)]

@@ -4,7 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from zarathustra.chain import abi
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deploy import fetch_progress
 from zarathustra.chain.deployments.deploy_parameters import (
     ACCOUNTS,
     DeploymentParameters,
@@ -13,9 +15,12 @@ from zarathustra.chain.deployments.deploy_parameters import (
     parse_parameters,
 )
 from zarathustra.chain.deployments.deployment import DeploymentRecord
-from zarathustra.chain.nodes.rpc import HttpRpc, validate_chain_id
+from zarathustra.chain.nodes.rpc import HttpRpc, Rpc, validate_chain_id
 from zarathustra.chain.public_chains import MAINNET, USDC, PublicChain
+from zarathustra.chain.restaking.deploy import AdapterParameters, fetch_adapter_gas
+from zarathustra.chain.sending.gas_schedule import fetch_gas_schedule
 from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.sending.transactions import GAS_MARGIN_PERCENT
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
@@ -27,10 +32,8 @@ from zarathustra.runtime.network_file import may_hold_secret
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.network.published import parse_secure_url
 
-DEPLOYMENT_GAS: Final = 45_000_000  # an upper bound for all contracts
 MILLIETHER: Final = 10**15
 USDC_DECIMALS: Final = 6
-USDC_PER_ETH: Final = 3_000  # the ratio of the minimum fees, which gas quotes take as the exchange rate
 RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
 TEST_TIMELOCK_S: Final = 300
 TEST_PRESET: Final = {
@@ -42,9 +45,33 @@ TEST_PRESET: Final = {
     "min_dispute_blocks": 25,
     "cancel_time_s": 300,
     "release_delay_s": 1_200,  # still longer than finality takes
-    "claim_time_s": 900,
+    "claim_time_s": 7_200,  # twice the least scoring time that a relayer can be given
     "turn_time_s": 3_600,
 }
+
+
+@dataclass(frozen=True, kw_only=True)
+class Funding:
+    """The amounts of a preset that are not parameters of the contracts."""
+
+    usdc_per_eth: int  # the ratio of the minimum fees, which gas quotes take as the exchange rate
+    relayer_eth: str  # for gas and bonds
+    eth_bonds: str
+    usdc_bonds: int
+    relayer_settings: Mapping[str, str]
+
+
+PRODUCTION_FUNDING: Final = Funding(
+    usdc_per_eth=3_000, relayer_eth="2", eth_bonds="1", usdc_bonds=2_000, relayer_settings={}
+)
+# A relayer keeps enough ETH to finish each competition at its highest gas price, so a small balance needs a low one.
+TEST_FUNDING: Final = Funding(
+    usdc_per_eth=100,
+    relayer_eth="0.1",
+    eth_bonds="0.04",
+    usdc_bonds=5,
+    relayer_settings={"MAX_GAS_PRICE": "10 gwei", "DAILY_GAS_BUDGET": "0.05 ETH", "SERVICE_FEE": "0.001 ETH"},
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,6 +101,19 @@ class Founding:
     def url(self) -> str:
         return f"https://{self.domain}"
 
+    @property
+    def funding(self) -> Funding:
+        return TEST_FUNDING if self.has_test_preset else PRODUCTION_FUNDING
+
+    def build_relayer_settings(self, parameters: DeploymentParameters) -> dict[str, str]:
+        """Return the settings that fit the website's relayer to its funds, and its bookings to the claim period."""
+        usdc = f",{format_address(self.usdc)}={self.funding.usdc_bonds}" if self.usdc else ""
+        return {
+            "MAX_BONDS": f"ETH={self.funding.eth_bonds}{usdc}",
+            "SCORING_HOURS": f"{max(1, parameters.claim_time_s / 3_600 / 2):g}",
+            **self.funding.relayer_settings,
+        }
+
     def build_parameters(self, overrides: Mapping[str, Any]) -> DeploymentParameters:
         """Combine the preset with the content of a parameters file. The founder gets every role that it does not name.
 
@@ -96,7 +136,7 @@ class Founding:
         if parameters.coin_prize_cap:
             advice = f"add {format_address(self.usdc)} to `tokens`, with its prize_cap"
             raise Invalid(Reason.BAD_SETTING, f"prizes are capped in ETH but not in USDC: {advice}")
-        min_fee = Wei(max(1, parameters.coin_min_fee * USDC_PER_ETH * 10**USDC_DECIMALS // 10**18))
+        min_fee = Wei(max(1, parameters.coin_min_fee * self.funding.usdc_per_eth * 10**USDC_DECIMALS // 10**18))
         return replace(parameters, tokens=(*parameters.tokens, TokenParameters(self.usdc, min_fee)))
 
     def build_network_file(self, record: DeploymentRecord) -> NetworkFile:
@@ -122,8 +162,16 @@ class Founding:
         }
 
 
-async def check_founding(founding: Founding, rpc_urls: Sequence[str]) -> Wei:
+async def check_founding(
+    founding: Founding,
+    rpc_urls: Sequence[str],
+    *,
+    parameters: DeploymentParameters | None = None,
+    eigenlayer: AdapterParameters | None = None,
+) -> Wei:
     """Check every RPC endpoint, USDC and the founder's balance, and return the most that the deployment should cost.
+
+    Contracts that an earlier run has deployed are not counted. `parameters` default to those of the preset.
 
     Raises Invalid(BAD_SETTING | LOW_BALANCE), or Retry if an endpoint does not respond.
     """
@@ -136,11 +184,24 @@ async def check_founding(founding: Founding, rpc_urls: Sequence[str]) -> Wei:
             address = format_address(founding.usdc)
             raise Invalid(Reason.BAD_SETTING, f"{address} is not a token with USDC's six decimals on {chain.name}")
         account = AccountView(rpc, founding.founder)
-        cost = _round_up((await account.fetch_fees()).max_fee * DEPLOYMENT_GAS)
+        gas = await _fetch_remaining_gas(rpc, founding, parameters or founding.build_parameters({}), eigenlayer)
+        cost = _round_up((await account.fetch_fees()).max_fee * gas)
         if (short := cost - await account.fetch_balance()) > 0:
             advice = f"send {format_ether(_round_up(short))} to {format_address(founding.founder)} on {chain.name}"
             raise Invalid(Reason.LOW_BALANCE, f"the deployment can cost {format_ether(cost)}: {advice}")
     return cost
+
+
+async def _fetch_remaining_gas(
+    rpc: Rpc, founding: Founding, parameters: DeploymentParameters, eigenlayer: AdapterParameters | None
+) -> int:
+    progress = await fetch_progress(rpc, founding.founder, parameters, chain_id=founding.chain.chain_id, may_reuse=True)
+    uses = [step.gas for step in progress.remaining]
+    if eigenlayer is not None:
+        uses += await fetch_adapter_gas(rpc, founding.founder, progress.addresses[abi.GOVERNANCE], eigenlayer)
+    limits = list(map((await fetch_gas_schedule(rpc)).compute_gas, uses))
+    # A node accepts a transaction only if the balance also covers the unused part of its limit.
+    return sum(limits) + max(limits, default=0) * GAS_MARGIN_PERCENT // 100
 
 
 def _round_up(amount: int) -> Wei:

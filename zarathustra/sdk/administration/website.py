@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -22,7 +21,6 @@ from zarathustra.system.atomic_files import PRIVATE, SHARED, replace_file
 
 TEMPLATES: Final = {"compose.yaml": "compose.website.yaml", "Caddyfile": "Caddyfile"}
 MOUNTED: Final = ("relayer", "public", "private")  # the first to be created marks the folder as ours
-USDC_BONDS: Final = 2_000
 SETTINGS_HEADER: Final = "# Settings of the {}, from docs/reference/settings.md. `docker compose up -d` applies them.\n"
 
 
@@ -69,16 +67,18 @@ class WebsiteFolder:
 
     def finish(self, founding: Founding, record: DeploymentRecord, *, image: str) -> None:
         """Write the network file and the settings, once the contracts are deployed."""
-        self._write(f"public/{FILE_NAME}", dump_network(founding.build_network_file(record)))
         self._write("public/deployment.json", dump_record(record))
         project = f"zarathustra-{record.deployment.attestation_center.hex()[:8]}"  # a new network needs new volumes
         compose = {"COMPOSE_PROJECT_NAME": project, "DOMAIN": founding.domain, "RUNTIME_IMAGE": image}
         self._write(".env", format_variables({**compose, "KEYS_UID": str(find_uid())}))
-        settings = {"portal": {"PUBLIC_EXPLORER_URL": founding.chain.explorer_url}, "relayer": {}}
-        if founding.usdc:
-            settings["relayer"] = {"MAX_BONDS": f"ETH=1,{format_address(founding.usdc)}={USDC_BONDS}"}
+        settings = {
+            "portal": {"PUBLIC_EXPLORER_URL": founding.chain.explorer_url},
+            "relayer": founding.build_relayer_settings(record.parameters),
+        }
         for service, variables in settings.items():
             self._write(f"{service}.env", SETTINGS_HEADER.format(service) + format_variables(variables), mode=PRIVATE)
+        # Last, because the command refuses to run again once this file exists.
+        self._write(f"public/{FILE_NAME}", dump_network(founding.build_network_file(record)))
         give_to_containers(*(self.path / name for name in MOUNTED))
 
     def _write(self, name: str, text: str, *, mode: int = SHARED) -> None:

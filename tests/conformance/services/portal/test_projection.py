@@ -496,6 +496,20 @@ async def test_only_the_latest_choice_and_payee_on_the_final_chain_count(databas
         chain.reorganise(2)
 
 
+async def test_extended_deadline_moves_the_schedule_until_a_reorg_undoes_it(database: Database) -> None:
+    chain = MarketChain()
+    chain.mine(*publish(), [events.CompetitionOpened(1, ZERO32, 10, 20), events.GuaranteeOffered(1, 0, 5, 30)])
+    chain.mine([events.DeadlineExtended(1, 2**32, 2**32 + 10, 2**32 + 20)])
+    for deadline in (2**32, 10):
+        await take(database, chain.records)
+        chain.records.clear()
+        async with database.read() as connection:
+            shown = (await queries.find_project(connection, 1)).competition
+        dates = shown.deadline, shown.release_from, shown.release_until
+        assert [date.timestamp() for date in dates] == [deadline, deadline + 10, deadline + 20]
+        chain.reorganise(1)
+
+
 async def test_two_portals_on_one_postgresql_store_each_event_once(postgresql: str, chain: MarketChain) -> None:
     await empty_database(postgresql)
     async with open_database(postgresql) as one, open_database(postgresql) as other:

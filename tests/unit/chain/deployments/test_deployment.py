@@ -9,19 +9,11 @@ from typing import Any
 import pytest
 
 from tests.kit.chain.deployment import EXECUTOR, GUARDIAN, PROPOSER, RESOLVER, build_parameters, build_record
-from tests.kit.chain.fake_rpc import FakeRpc, dump_log
 from tests.kit.simulated_time import simulate
 from zarathustra.chain import abi
-from zarathustra.chain.abi import encode_arguments, encode_call, load_abi
+from zarathustra.chain.contract_releases import FIFTH
 from zarathustra.chain.deployments.addresses import compute_contract_address, format_address
-from zarathustra.chain.deployments.deploy import (
-    READ_ATTEMPTS,
-    READ_PAUSE_S,
-    build_creation_code,
-    deploy,
-    insist,
-    plan_deployment,
-)
+from zarathustra.chain.deployments.deploy import plan_deployment
 from zarathustra.chain.deployments.deploy_parameters import GUARANTEE_FIELDS, HOLDOUT_FIELDS
 from zarathustra.chain.deployments.deployment import (
     DeployedContract,
@@ -33,28 +25,26 @@ from zarathustra.chain.deployments.deployment import (
     parse_record,
     to_document,
 )
+from zarathustra.chain.deployments.factory import (
+    READ_ATTEMPTS,
+    READ_PAUSE_S,
+    build_creation_code,
+    insist,
+)
 from zarathustra.chain.deployments.releases import (
     MARKET_CONTRACTS,
     NEWEST,
     THIRD,
     Release,
     compute_codes,
-    compute_gateways_code,
-    find_desk,
 )
 from zarathustra.chain.deployments.roles import Role
-from zarathustra.chain.deployments.wiring import list_first_values, list_fixed_values
-from zarathustra.chain.events.logs import Log
-from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.chain.port import Receipt
-from zarathustra.chain.sending.transactions import Mined, Transaction
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, BlockHash, BlockNumber, ProjectId
+from zarathustra.core.types import Address, BlockNumber, ProjectId
 
 ACCOUNT = Address(b"\xac" * 20)
-BLOCK = (BlockNumber(9), BlockHash(bytes(32)), bytes(32))
 
 
 def test_record_with_a_timelock_round_trips() -> None:
@@ -112,7 +102,7 @@ def test_deeply_nested_file_is_a_bad_setting_at_any_depth(tmp_path: Path, start:
 @pytest.mark.parametrize(
     "path, value, message",
     [
-        (("format",), "deployment/5", "this version reads deployment/1, deployment/2, deployment/3"),
+        (("format",), "deployment/9", "this version reads deployment/1, deployment/2, deployment/3"),
         (("format",), ["deployment/1"], "this version reads deployment/1, deployment/2, deployment/3"),
         (("format",), "deployment/2", "deployment lacks markets"),
         (("chain_id",), -1, "chain_id must be a whole number"),
@@ -177,11 +167,12 @@ def test_later_markets_round_trip_and_are_found_by_project_id() -> None:
         deployment.get_market(ProjectId(2 * 2**32 + 1))
 
 
-def test_new_market_on_a_network_of_the_third_release_round_trips() -> None:
-    document = to_document(build_with_markets(1, first=THIRD))
+@pytest.mark.parametrize("release", [THIRD, FIFTH])
+def test_new_market_on_a_network_of_an_earlier_release_round_trips(release: Release) -> None:
+    document = to_document(build_with_markets(1, first=release))
     deployment = parse_record(json.dumps(document)).deployment
-    assert document["format"] == "deployment/4"
-    assert (deployment.release, deployment.later_markets[0].release) == (THIRD, NEWEST)
+    assert document["format"] == "deployment/5"
+    assert (deployment.release, deployment.later_markets[0].release) == (release, NEWEST)
 
 
 def test_each_market_has_its_own_holdout_contract() -> None:
@@ -199,7 +190,7 @@ def test_file_with_an_altered_period_is_a_wrong_deployment(name: str) -> None:
         _ = parse_record(json.dumps(document)).deployment
 
 
-@pytest.mark.parametrize("name", [abi.HOLDOUT, abi.PROJECT_DESK])
+@pytest.mark.parametrize("name", [abi.HOLDOUT, abi.PROJECT_DESK, abi.HOLDOUT_DESK])
 def test_file_with_a_contract_removed_is_a_wrong_deployment(name: str) -> None:
     document = to_document(build_record())
     del document["contracts"][name]
@@ -244,7 +235,7 @@ def test_duplicate_key_is_rejected() -> None:
 def test_timelock_is_deployed_first_and_is_the_admin() -> None:
     plan = plan_deployment(ACCOUNT, 7, build_parameters())
     assert plan.steps[0].contract == abi.TIMELOCK
-    assert [step.nonce for step in plan.steps] == list(range(7, 15))
+    assert [step.nonce for step in plan.steps] == list(range(7, 16))
     assert [step.address for step in plan.steps] == [
         compute_contract_address(ACCOUNT, step.nonce) for step in plan.steps
     ]
@@ -265,95 +256,6 @@ def test_oversized_constructor_value_is_a_bad_setting() -> None:
     )
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         build_creation_code(step.contract, step.arguments)
-
-
-class LoneSender:
-    """Fake transaction sender that has sole use of its key."""
-
-    def __init__(self) -> None:
-        self.address = ACCOUNT
-        self.sent = 0
-
-    async def fetch_next_nonce(self) -> int:
-        return self.sent
-
-    async def send(self, _transaction: Transaction) -> Mined:
-        self.sent += 1
-        return Mined(Receipt(bytes(32), BlockNumber(self.sent), 21_000), ())
-
-
-class SharedKeySender(LoneSender):
-    """Fake sender whose key is shared with another program, which takes a nonce after two transactions."""
-
-    async def fetch_next_nonce(self) -> int:
-        return self.sent if self.sent < 2 else self.sent + 1
-
-
-def build_deployed_node(record: DeploymentRecord) -> FakeRpc:
-    """Build a fake node that has the deployment's contracts, with the values and roles set by their constructors."""
-    views = {}
-    for item in (*list_fixed_values(record), *list_first_values(record)):
-        contract = load_abi(item.contract)
-        place = record.addresses[item.contract], encode_call(contract, item.getter, *item.arguments)
-        views[place] = encode_arguments(contract.functions[item.getter].outputs, [item.value])
-    granted = load_abi(abi.ADMINISTRATION).get_event("RoleGranted").hash
-    logs = [
-        Log(record.addresses[role.contract], (granted, role.role_id, bytes(12) + holder, bytes(32)), b"", *BLOCK, place)
-        for place, (role, holder) in enumerate((role, holder) for role in record.roles for holder in record.roles[role])
-    ]
-    codes = {
-        format_data(record.addresses[name]): code
-        for name, code in compute_codes(NEWEST, record.chain_id, record.addresses, record.parameters).items()
-    }
-    desk, desk_code = find_desk(NEWEST, record.chain_id, record.addresses, record.parameters, abi.HOLDOUT_DESK)
-    codes[format_data(desk)] = desk_code
-    gateways = compute_contract_address(ACCOUNT, len(record.contracts))
-    codes[format_data(gateways)] = compute_gateways_code(record.addresses[abi.GOVERNANCE])
-    header = {"number": "0x63", "hash": "0x" + "00" * 32, "parentHash": "0x" + "00" * 32, "timestamp": "0x1"}
-    has_role = (1).to_bytes(32)
-
-    def view(request: dict[str, str], _block: object) -> str:
-        to, data = (bytes.fromhex(request[name][2:]) for name in ("to", "data"))
-        return format_data(views.get((Address(to), data), has_role))
-
-    return FakeRpc(
-        {
-            "eth_chainId": lambda: hex(record.chain_id),
-            "eth_getBlockByNumber": lambda _name, _full: header,
-            "eth_getCode": lambda address, _block: format_data(codes[address]),
-            "eth_getLogs": lambda _query: [dump_log(log) for log in logs],
-            "eth_call": view,
-        }
-    )
-
-
-async def test_deploy_records_the_first_block_and_verifies_against_the_chain() -> None:
-    parameters, steps = build_parameters(), list[str]()
-    plan = plan_deployment(ACCOUNT, 0, parameters)
-    planned = build_record(parameters, addresses=plan.addresses)
-
-    async def run(node: FakeRpc) -> DeploymentRecord:
-        return await deploy(
-            LoneSender(),  # type: ignore[arg-type]
-            node,
-            parameters,
-            chain_id=planned.chain_id,
-            on_step=lambda step, _receipt: steps.append(step.contract),
-        )
-
-    record = await run(build_deployed_node(planned))
-    assert (record.addresses, record.deployed_at, steps) == (plan.addresses, 1, [*plan.addresses, abi.GATEWAYS])
-    assert record.deployment.gateways == compute_contract_address(ACCOUNT, len(plan.steps))
-    other = build_record(replace(parameters, resolver=ACCOUNT), addresses=planned.addresses)
-    with pytest.raises(Invalid, match=r"^wrong_deployment:"):
-        await run(build_deployed_node(other))
-
-
-async def test_deploy_stops_immediately_if_another_program_uses_the_key() -> None:
-    sender = SharedKeySender()
-    with pytest.raises(Invalid, match=r"^wrong_deployment:"):
-        await deploy(sender, FakeRpc({}), build_parameters(), chain_id=1)  # type: ignore[arg-type]
-    assert sender.sent == 2
 
 
 async def test_retry_returns_the_response_once_the_node_recovers() -> None:

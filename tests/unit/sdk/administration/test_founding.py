@@ -38,7 +38,7 @@ def test_production_preset_only_adds_to_the_defaults() -> None:
 def test_parameters_file_of_the_guide_overrides_the_preset() -> None:
     (text,) = re.findall("```toml\n(.*?)```", (ROOT / "docs/guides/open-a-network.md").read_text(), re.DOTALL)
     parameters = replace(FOUNDING, has_test_preset=True).build_parameters(tomllib.loads(text))
-    assert (parameters.admin.delay_s, parameters.claim_time_s) == (172_800, 900)
+    assert (parameters.admin.delay_s, parameters.claim_time_s) == (172_800, 7_200)
     assert FOUNDER not in (parameters.guardian, parameters.resolver, parameters.treasury, *parameters.admin.proposers)
     assert [(token.address, token.prize_cap) for token in parameters.tokens] == [(SEPOLIA.usdc, 5_000 * 10**6)]
 

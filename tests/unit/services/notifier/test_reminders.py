@@ -290,6 +290,14 @@ def test_check_pauses_the_reminders_and_its_failure_asks_the_owner_to_release_ag
     assert "by 2027-02-09 00:00 UTC" in site.texts[0]
 
 
+def test_extended_deadline_is_announced_and_moves_the_release_reminder(guaranteed: Site) -> None:
+    deadline, start, until = (time + 30 * DAY_S for time in (DEADLINE, RELEASE_FROM, RELEASE_UNTIL))
+    guaranteed.hear(events.DeadlineExtended(PROJECT, deadline, start, until), at=DEADLINE)
+    assert guaranteed.take(RELEASE_FROM) == [(name, "DeadlineExtended") for name in ("alice", "bob", "carol")]
+    assert guaranteed.take(start - 1) == []
+    assert guaranteed.take(start) == [("owner", "ReleaseDue")]
+
+
 def test_prolonged_periods_move_the_reminders(site: Site) -> None:
     site.hear(OFFERED)
     site.hear(RELEASED, at=RELEASE_FROM)

@@ -159,8 +159,11 @@ async def release_test_set(
     competition = await client.reader.holdout.fetch_competition(project_id)
     test_set = _require_committed_test_set(competition, test_set)
     release = Release(client, project_id, test_set, await find_competition_uploads(client.reader, project_id))
-    if wait and not competition.phase.is_over:
-        await wait_for_time(client.reader, competition.release_from)
+    waited_until = 0
+    while wait and not competition.phase.is_over and competition.release_from > waited_until:  # it can be extended
+        waited_until = competition.release_from
+        await wait_for_time(client.reader, waited_until)
+        competition = await client.reader.holdout.fetch_competition(project_id)
     competition = await release.run(until_checked=wait)
     await publish_labels(client, project_id)
     return competition

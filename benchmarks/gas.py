@@ -1,7 +1,7 @@
 """Measures the gas of each transaction on the real contracts: `python -m benchmarks.gas`.
 
-It runs on anvil (Prague) and, if geth is installed, on geth's development chain (Osaka). Each figure is for a whole
-transaction with cold storage: 21,000, calldata and execution, less refunds. New slots are storage words that were zero.
+It runs on anvil (Prague) and, if geth is installed, on geth under Osaka and under Amsterdam. Each figure is for a whole
+transaction with cold storage: base, calldata and execution, less refunds. New slots are storage words that were zero.
 "Attestation" is only the execution of a later settlement, without the market, which is comparable with EigenLayer's
 figure.
 
@@ -50,7 +50,7 @@ class Settled:
     attestation: int | None
 
 
-async def measure(chain: DevelopmentChain) -> None:
+async def measure(title: str, chain: DevelopmentChain) -> None:
     """Print both tables for a chain that has just started."""
     single: dict[str, Cost] = {}
     settled: dict[tuple[int, int], Settled] = {}
@@ -67,7 +67,7 @@ async def measure(chain: DevelopmentChain) -> None:
             await market.create_project()
         single[f"submitTasks, {TOGETHER} baselines, 85 of 128"] = await market.settle(85, gain=Micro(0))
 
-    print(f"\n{chain.name}\n{'transaction':<36} {'gas':>10} {'new slots':>10}")
+    print(f"\n{title}\n{'transaction':<36} {'gas':>10} {'new slots':>10}")
     for name, cost in single.items():
         print(f"{name:<36} {cost.gas:>10,} {cost.new_slots:>10}")
     print_settlements(settled)
@@ -104,20 +104,21 @@ def print_settlements(settled: Mapping[tuple[int, int], Settled]) -> None:
     )
 
 
-def find_chains() -> list[DevelopmentChain]:
-    """Return the chains that are installed."""
+def find_chains() -> dict[str, DevelopmentChain]:
+    """Return the chains that are installed, by their titles."""
+    chains: dict[str, DevelopmentChain] = {"anvil, Prague": Anvil()}
     try:
         find_geth()
     except GethError as error:
         print(f"without geth: {error}")
-        return [Anvil()]
-    return [Anvil(), Geth()]
+        return chains
+    return chains | {"geth, Osaka": Geth(), "geth, Amsterdam": Geth(amsterdam_time=0)}
 
 
 async def run() -> None:
-    for chain in find_chains():
+    for title, chain in find_chains().items():
         async with chain:
-            await measure(chain)
+            await measure(title, chain)
 
 
 def main() -> None:

@@ -280,4 +280,5 @@ async def fetch_cost(rpc: Rpc) -> Cost:
     calls = [Call("eth_getStorageAt", (*word, at)) for at in (before, LATEST) for word in words]
     values = [parse_quantity(value) for value in await rpc.call_many(calls)]
     pairs = zip(values[: len(words)], values[len(words) :], strict=True)
-    return Cost(parse_quantity(block["gasUsed"]), sum(old == 0 != new for old, new in pairs))
+    receipt = await rpc.call("eth_getTransactionReceipt", sent["hash"])  # under Amsterdam, a header counts less
+    return Cost(parse_quantity(receipt["gasUsed"]), sum(old == 0 != new for old, new in pairs))

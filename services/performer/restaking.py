@@ -10,8 +10,6 @@ from zarathustra.chain.calls import ViewCall
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.restaking.backings import (
-    READ_GAS,
-    SLASH_GAS,
     URGENT_DIVISOR,
     Backings,
     BackingTracker,
@@ -24,6 +22,7 @@ from zarathustra.chain.restaking.eigenlayer import (
     fetch_pending_redistributions,
 )
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import FOREIGN_GAS_CAP, GasUse
 from zarathustra.core.task import Operator
 from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, Wei
 from zarathustra.telemetry.log import get_logger
@@ -31,14 +30,14 @@ from zarathustra.telemetry.metrics import Metrics
 
 MAX_REDISTRIBUTIONS: Final = 32  # simulated in one sweep; the next sweep does the rest
 
-SendCapped = Callable[[Contract, str, Sequence[object], int], Awaitable[Receipt]]
+SendCapped = Callable[[Contract, str, Sequence[object], int | GasUse], Awaitable[Receipt]]
 
 
 class SourceCall(NamedTuple):
-    """A call that reaches the external staking contract, such as the EigenLayer adapter, and its gas limit."""
+    """A call that reaches the external staking contract, such as the EigenLayer adapter, and its gas cap."""
 
     view: ViewCall
-    gas: int
+    gas: int | GasUse = FOREIGN_GAS_CAP
 
 
 class RestakingWatcher:
@@ -67,7 +66,7 @@ class RestakingWatcher:
     def list_refresh_calls(self, *, is_sealing: bool) -> list[SourceCall]:
         """Return the contract calls that update operators' outdated restaked amounts, as of the last `refresh`."""
         stale = self.backings.list_stale(is_sealing=is_sealing)
-        return [SourceCall(ViewCall(self._governance, "readBacking", (operator,)), READ_GAS) for operator in stale]
+        return [SourceCall(ViewCall(self._governance, "readBacking", (operator,))) for operator in stale]
 
     def has_unbacked_votes(self, sealed: Sequence[Operator]) -> bool:
         """Return whether an operator in the current set now has less than half of the stake that it votes with.
@@ -99,7 +98,7 @@ class RestakingWatcher:
         self._pending.labels(call="slashBacking").set(len(slashes))
         self._pending.labels(call="redistribute").set(len(transfers))
         views = [ViewCall(self._governance, "slashBacking", (one.operator, one.case_id)) for one in slashes]
-        calls = [SourceCall(view, SLASH_GAS) for view in [*views, *transfers[:MAX_REDISTRIBUTIONS]]]
+        calls = [SourceCall(view) for view in [*views, *transfers[:MAX_REDISTRIBUTIONS]]]
         return [*calls, *await self._find_removal()]
 
     async def _fetch_adapter(self) -> Adapter | None:
@@ -115,7 +114,7 @@ class RestakingWatcher:
         except Invalid as error:
             self._log.warning("Stake source call fails", call="idleMember", error=str(error))
             return []
-        return [SourceCall(ViewCall(adapter.contract, "removeMember", (member,)), SLASH_GAS)] if member else []
+        return [SourceCall(ViewCall(adapter.contract, "removeMember", (member,)))] if member else []
 
     async def _find_redistributions(self) -> list[ViewCall]:
         adapter = await self._fetch_adapter()

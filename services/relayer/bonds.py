@@ -13,10 +13,11 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.model import ACCEPTING
 from services.relayer.policy import Purpose, compute_essential_cost, compute_gas_reserve
-from services.relayer.wallet import DAY, GAS, Funds
+from services.relayer.wallet import DAY, Funds
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.competition import Claim, ClaimStatus
 from zarathustra.core.errors import Retry
+from zarathustra.core.gas_costs import CLAIM, GasUse
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 
@@ -95,16 +96,16 @@ class Bonds:
     def compute_spare_ether(self, funds: Funds, *, new_competitions: int = 0) -> int:
         """Return the balance without the bonds and the gas that the relayer's promises need."""
         count = sum(one.reserved > 0 for one in self._list_recent()) + new_competitions
-        gas = compute_gas_reserve(count, price=funds.price, max_price=self._wallet.max_price)
+        gas = compute_gas_reserve(count, funds.schedule, price=funds.price, max_price=self._wallet.max_price)
         return funds.balance - self._sum_promised(COIN) - gas
 
     async def is_short_of_gas(self) -> bool:
         """Return whether one more claim would spend ETH that the promised bonds and essential transactions need."""
         funds, count = await self._wallet.fetch_funds(), sum(one.reserved > 0 for one in self._list_recent())
-        essential = count * compute_essential_cost(price=funds.price, max_price=self._wallet.max_price)
-        return funds.balance - self._sum_promised(COIN) - essential < GAS["claimFor"] * funds.price
+        essential = count * compute_essential_cost(funds.schedule, price=funds.price, max_price=self._wallet.max_price)
+        return funds.balance - self._sum_promised(COIN) - essential < funds.compute_cost(CLAIM)
 
-    async def require_affordable(self, snapshot: Snapshot, gas: int, fee: int = 0) -> None:
+    async def require_affordable(self, snapshot: Snapshot, gas: GasUse, fee: int = 0) -> None:
         """Raise Retry(LOW_BALANCE) if a competition has used up its own reserve, and would now spend another's.
 
         This guards the transactions that entrants can cause again and again. `fee` is in the competition's token.
@@ -113,27 +114,29 @@ class Bonds:
         if not (others := [one for one in self._list_recent() if one.reserved and one.project != own.project]):
             return
         funds = await wallet.fetch_funds()
-        reserve = compute_essential_cost(price=funds.price, max_price=wallet.max_price)
-        cost, spent = gas * funds.price // 2, wallet.sum_costs(own.project, *FROM_RESERVE)
+        reserve = compute_essential_cost(funds.schedule, price=funds.price, max_price=wallet.max_price)
+        cost, spent = funds.compute_cost(gas) // 2, wallet.sum_costs(own.project, *FROM_RESERVE)
         if own.token == COIN:
             cost, spent = cost + fee, spent + own.fees
         lacks_ether = spent + cost > reserve and cost > self._compute_unreserved(funds, others)
         if lacks_ether or (fee and await wallet.fetch_balance(own.token) - fee < self._sum_promised(own.token)):
             raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is promised to other competitions")
 
-    def require_unreserved_gas(self, funds: Funds, minimum: int) -> int:
+    def require_unreserved_gas(self, funds: Funds, *minimum: GasUse) -> int:
         """Return the gas that registrations can use. Raises Retry(LOW_BALANCE) if it is below `minimum`.
 
         They leave even their own competition's reserve alone, because no entry is paid without it.
         """
         loans = [one for one in self._list_recent() if one.reserved]
-        if (gas := self._compute_unreserved(funds, loans) // max(1, funds.price)) < minimum:
+        if (gas := self._compute_unreserved(funds, loans) // max(1, funds.price)) < funds.schedule.compute_gas(
+            *minimum
+        ):
             raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is reserved for claims")
         return gas
 
     def _compute_unreserved(self, funds: Funds, loans: Collection[Loan]) -> int:
         """Return the balance without the promised bonds and the rest of these competitions' gas reserves."""
-        reserve = compute_essential_cost(price=funds.price, max_price=self._wallet.max_price)
+        reserve = compute_essential_cost(funds.schedule, price=funds.price, max_price=self._wallet.max_price)
         # Whatever its claims have cost, a competition needs half of its reserve for the reveal and the payout.
         kept = sum(max(reserve // 2, reserve - self._wallet.sum_costs(one.project, *FROM_RESERVE)) for one in loans)
         return funds.balance - self._sum_promised(COIN) - kept

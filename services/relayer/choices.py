@@ -6,8 +6,8 @@ from typing import Final
 from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.wallet import GAS
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core import gas_costs
 from zarathustra.core.competition import NO_ADMISSION, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -141,8 +141,8 @@ class Choices:
         project_id, wallet, choice = snapshot.project_id, self._context.wallet, request.choice
         holdout = require_holdout(self._context.chain.deployment, project_id)
         funds = await wallet.fetch_funds()
-        bonds.require_unreserved_gas(funds, GAS["choose"])
-        purpose = wallet.choose_purpose(project_id, GAS["choose"] * funds.price)
+        bonds.require_unreserved_gas(funds, gas_costs.FIRST_CHOICE)
+        purpose = wallet.choose_purpose(project_id, funds.compute_cost(gas_costs.FIRST_CHOICE))
         signed = request.account, choice.commitments, choice.sequence, request.signature
         try:
             await wallet.send(

@@ -16,9 +16,9 @@ from services.relayer.context import Context
 from services.relayer.model import Model
 from services.relayer.models import Models
 from services.relayer.policy import Purpose
-from services.relayer.wallet import GAS
 from services.relayer.withdrawals import Withdrawals
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core import gas_costs
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.duties import Step
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
@@ -124,7 +124,7 @@ class Duties:
         project_id, index, params = snapshot.project_id, snapshot.competition.index, snapshot.params
         if await self._chain.holdout.fetch_needs_bond(project_id):
             return
-        await self._bonds.require_affordable(snapshot, GAS["extend"], params.fee)
+        await self._bonds.require_affordable(snapshot, gas_costs.EXTENSION, params.fee)
         submission = await self._chain.market.fetch_stored_submission(project_id, index)
         task = submission.opening + (submission.status is SubmissionStatus.REVEALED)  # that one is about to open
         if (loan := self._bonds.get_loan(snapshot)).extended_in != f"{index}/{task}":

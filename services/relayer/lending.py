@@ -11,8 +11,8 @@ from services.relayer.context import Context
 from services.relayer.model import Model
 from services.relayer.models import UNSCORED, Models
 from services.relayer.policy import Purpose
-from services.relayer.wallet import GAS
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core import gas_costs
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Claim
 from zarathustra.core.competition.duties import Step
@@ -130,7 +130,7 @@ class Lender:
         project_id, params, model, wallet = snapshot.project_id, snapshot.params, plan.model, self._wallet
         holdout = require_holdout(self._chain.deployment, project_id)
         entry = model.account, model.commitment, model.gain, model.min_gain, model.signature
-        await self._bonds.require_affordable(snapshot, GAS["claimFor"])
+        await self._bonds.require_affordable(snapshot, gas_costs.CLAIM)
         if plan.moved:
             await wallet.send(project_id, Purpose.PRIZE, holdout, "moveClaim", project_id, plan.moved, *entry)
             return

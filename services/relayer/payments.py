@@ -1,6 +1,7 @@
 """Quotes the price of a competition, and credits the owner's transfer to it."""
 
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from services.relayer.bonds import TOO_LARGE, Bonds
@@ -10,6 +11,7 @@ from services.relayer.context import Context
 from services.relayer.policy import Estimate, decline, estimate_needs
 from services.relayer.wallet import TOO_EXPENSIVE
 from zarathustra.core.formatting.amounts import ETH, parse_amount
+from zarathustra.core.gas_costs import GasSchedule
 from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, build_payment_memo, require_signer
 from zarathustra.relaying.responses import Quote
 
@@ -29,10 +31,12 @@ class Payments:
 
     async def quote(self, request: QuoteRequest) -> Quote:
         """Return a competition's price. Raises Invalid(RELAYER_DECLINED) unless the relayer can see it through."""
-        needs, wallet = self._estimate(request), self._context.wallet
+        wallet = self._context.wallet
+        funds = await wallet.fetch_funds()
+        needs = self._estimate(funds.schedule, request)
         if objection := await self._find_objection(request, needs):
             raise decline(objection)
-        if (await wallet.fetch_funds()).price > wallet.max_price:
+        if funds.price > wallet.max_price:
             raise decline(TOO_EXPENSIVE)
         gas_price = await wallet.fetch_gas_price()
         return Quote(wallet.address, needs.compute_price(gas_price), gas_price, needs.registrations, needs.stored_bytes)
@@ -58,18 +62,22 @@ class Payments:
         wallet = self._context.wallet
         amount, gas_price = await wallet.fetch_received(transaction, request.account, build_payment_memo(project_id))
         gas_price = min(gas_price, await wallet.fetch_gas_price()) // GAS_PRICE_TOLERANCE
+        schedule = (await wallet.fetch_funds()).schedule
         if not self._database.read("SELECT 1 FROM payments WHERE transaction_hash = ?", transaction):
-            self._record(snapshot, request, amount, gas_price)
+            self._record(snapshot, request, amount, gas_price, schedule)
         await self._bonds.reserve(snapshot)
 
-    def _record(self, snapshot: Snapshot, request: PaymentRequest, amount: int, gas_price: int) -> None:
+    def _record(
+        self, snapshot: Snapshot, request: PaymentRequest, amount: int, gas_price: int, schedule: GasSchedule
+    ) -> None:
         if objection := self._terms.find_objection(snapshot.project, snapshot.competition):
             raise decline(objection)
         project_id, params = snapshot.project_id, snapshot.params
         size = request.entrants, request.model_bytes, snapshot.competition.slots > 0
         wanted = QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size)
-        first, full = (self._estimate(one).compute_price(gas_price) for one in (replace(wanted, entrants=1), wanted))
-        needs = self._estimate(replace(wanted, entrants=max(1, wanted.count_covered(amount, first=first, full=full))))
+        estimate = partial(self._estimate, schedule)
+        first, full = (estimate(one).compute_price(gas_price) for one in (replace(wanted, entrants=1), wanted))
+        needs = estimate(replace(wanted, entrants=max(1, wanted.count_covered(amount, first=first, full=full))))
         if amount < needs.fee:
             raise decline(f"the transfer does not cover the relayer's fee of {ETH.format(needs.fee)} for this size")
         earlier = self._database.read_value("SELECT sum(reserved_bytes) FROM payments WHERE project = ?", project_id)
@@ -81,6 +89,6 @@ class Payments:
             values = request.transaction_hash, project_id, str(amount), str(needs.compute_gas_credit(amount)), reserved
             self._database.write("INSERT INTO payments VALUES (?, ?, ?, ?, ?, ?)", *values, seconds)
 
-    def _estimate(self, request: QuoteRequest) -> Estimate:
+    def _estimate(self, schedule: GasSchedule, request: QuoteRequest) -> Estimate:
         service_fee, storage_fee = parse_amount(self._settings.service_fee), parse_amount(self._settings.storage_fee)
-        return estimate_needs(request, service_fee=service_fee, fee_per_gib=storage_fee)
+        return estimate_needs(request, schedule, service_fee=service_fee, fee_per_gib=storage_fee)

@@ -5,24 +5,22 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, NamedTuple
 
+from zarathustra.core import gas_costs
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.gas_costs import GasSchedule
 from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.relaying.messages import QuoteRequest
 
 MAX_BONDS_OF_COMPETITION: Final = 8  # only bonds that cannot be moved need more than two
-DUTY_GAS: Final = 2_500_000  # for one competition: claims, moves, payees, the reveal, refunds and the prize's transfer
-ESSENTIAL_GAS: Final = DUTY_GAS // 2  # the same with only one claim and one move
 ENCRYPTED_PER_ACCOUNT: Final = 3
 # A quote assumes this much for each entrant.
 QUOTED_REGISTRATIONS: Final = 5
-QUOTED_REGISTRATION_GAS: Final = 55_000  # in a transaction of its own
-QUOTED_CHOICE_GAS: Final = 110_000  # on average; an account's first costs about twice as much as a later one
 QUOTED_SCORING_SECONDS: Final = 10  # for each model
 RETRY_BACKOFF: Final = Backoff(1, 3_600, factor=8)
 
@@ -115,18 +113,19 @@ def find_budget_objection(cost: int, *, spent: Spending, budget: int) -> str:
     return ""
 
 
-def compute_essential_cost(*, price: int, max_price: int) -> int:
+def compute_essential_cost(schedule: GasSchedule, *, price: int, max_price: int) -> int:
     """Return the ETH that gets one competition's best entry paid, even in a spike of the gas price.
 
     Both prices are fee caps, which are about twice what a transaction pays.
     """
-    return ESSENTIAL_GAS * max(price, max_price) // 2
+    return schedule.compute_gas(gas_costs.RELAYER_DUTIES) // 2 * max(price, max_price) // 2
 
 
-def compute_gas_reserve(competitions: int, *, price: int, max_price: int) -> int:
+def compute_gas_reserve(competitions: int, schedule: GasSchedule, *, price: int, max_price: int) -> int:
     """Return the ETH that serves this many competitions fully at today's fees, and finishes them all in a spike."""
-    essential = competitions * compute_essential_cost(price=price, max_price=max_price)
-    return max(essential, DUTY_GAS * max(competitions * price, max_price // 2)) if competitions else 0
+    essential = competitions * compute_essential_cost(schedule, price=price, max_price=max_price)
+    duties = schedule.compute_gas(gas_costs.RELAYER_DUTIES)
+    return max(essential, duties * max(competitions * price, max_price // 2)) if competitions else 0
 
 
 def compute_retry_delay(failures: int) -> int:
@@ -168,13 +167,15 @@ class Estimate:
         return (paid - self.fee) * self.registration_gas // self.total_gas
 
 
-def estimate_needs(request: QuoteRequest, *, service_fee: int, fee_per_gib: int) -> Estimate:
+def estimate_needs(request: QuoteRequest, schedule: GasSchedule, *, service_fee: int, fee_per_gib: int) -> Estimate:
     """Estimate a competition's gas and storage. Raises Invalid(OUT_OF_RANGE) for an impossible size."""
     if min(request.entrants, request.model_bytes) < 1:
         raise Invalid(Reason.OUT_OF_RANGE, "entrants and model_bytes must be positive")
     registrations = request.entrants * QUOTED_REGISTRATIONS
-    gas = registrations * (QUOTED_CHOICE_GAS if request.is_invited else QUOTED_REGISTRATION_GAS)
+    each = [gas_costs.AVERAGE_CHOICE] if request.is_invited else [gas_costs.BATCH, gas_costs.REGISTRATION]
+    gas = registrations * schedule.compute_gas(*each)
+    duties = schedule.compute_gas(gas_costs.RELAYER_DUTIES) if request.prize else 0
     size = request.entrants * ENCRYPTED_PER_ACCOUNT * request.model_bytes
     fee = service_fee + (size * fee_per_gib >> 30)
     seconds = request.entrants * ENCRYPTED_PER_ACCOUNT * QUOTED_SCORING_SECONDS if request.prize else 0
-    return Estimate(registrations, gas, gas + (DUTY_GAS if request.prize else 0), size, fee, seconds)
+    return Estimate(registrations, gas, gas + duties, size, fee, seconds)

@@ -13,19 +13,19 @@ from services.relayer.choices import CONFIRMATIONS, NOT_INVITED, Choices
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import Purpose, decline, find_budget_objection
-from services.relayer.wallet import DAY, GAS, TOO_EXPENSIVE, Funds
+from services.relayer.wallet import DAY, TOO_EXPENSIVE, Funds
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import BATCH, FIRST_CHOICE, REGISTRATION
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash, ProjectId
 from zarathustra.relaying.messages import ChoiceRequest, RegistrationRequest, require_signer
 from zarathustra.relaying.responses import Entry, EntryState
 
 MAX_BATCH: Final = 200
-BATCH_GAS: Final = 50_000
-ENTRY_GAS: Final = 30_000  # an entry needs about 27,000
+MAX_BATCH_COST: Final = 10**18 // 2  # geth rejects fees above 1 ETH, and the gas margin and fee bumps need room
 CHOICE_SECONDS: Final = 15  # each choice needs a transaction, and so a block, of its own
 PRICE_MARGIN_PERCENT: Final = 125  # gas may get more expensive while an entry waits
 
@@ -127,13 +127,14 @@ class Registrations:
 
     def _find_gas_objection(self, snapshot: Snapshot, funds: Funds) -> str:
         """Return why the gas does not cover one more entry besides the queued ones, which have been promised."""
-        gas = Counter({snapshot.project_id: GAS["choose"] if snapshot.competition.slots else compute_gas(1)})
+        choice = funds.compute_cost(FIRST_CHOICE)
+        queued = Counter({snapshot.project_id: choice if snapshot.competition.slots else _compute_cost(funds, 1)})
         read, wallet = self._database.read, self._context.wallet
         for project_id, count in read("SELECT project, count(*) FROM entries WHERE state = 'queued' GROUP BY project"):
-            gas[project_id] += compute_gas(count)
+            queued[project_id] += _compute_cost(funds, count)
         for (project_id,) in read("SELECT project FROM choices WHERE state = 'queued'"):
-            gas[project_id] += GAS["choose"]
-        costs = {one: amount * funds.price * PRICE_MARGIN_PERCENT // 100 for one, amount in gas.items()}
+            queued[project_id] += choice
+        costs = {one: amount * PRICE_MARGIN_PERCENT // 100 for one, amount in queued.items()}
         if funds.price > wallet.max_price:
             return TOO_EXPENSIVE
         if sum(costs.values()) > self._bonds.compute_spare_ether(funds):
@@ -181,13 +182,12 @@ class Registrations:
         """Register a batch, or its oldest entries if a rise in the gas price has left too little for all."""
         project_id, wallet = snapshot.project_id, self._context.wallet
         funds = await wallet.fetch_funds()
-        rows = rows[: (self._bonds.require_unreserved_gas(funds, compute_gas(1)) - BATCH_GAS) // ENTRY_GAS]
+        available = min(self._bonds.require_unreserved_gas(funds, BATCH, REGISTRATION) * funds.price, MAX_BATCH_COST)
+        rows = rows[: max(1, (available - funds.compute_cost(BATCH)) // funds.compute_cost(REGISTRATION))]
         holdout = require_holdout(self._context.chain.deployment, project_id)
         arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
-        purpose = wallet.choose_purpose(project_id, compute_gas(len(rows)) * funds.price)
-        receipt = await wallet.send(
-            project_id, purpose, holdout, "registerMany", *arguments, gas=compute_gas(len(rows))
-        )
+        purpose = wallet.choose_purpose(project_id, _compute_cost(funds, len(rows)))
+        receipt = await wallet.send(project_id, purpose, holdout, "registerMany", *arguments)
         self._set_state(snapshot, rows, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
 
     def _is_due(self, batch: Sequence[Row]) -> bool:
@@ -217,6 +217,5 @@ class Registrations:
                 )
 
 
-def compute_gas(entries: int) -> int:
-    """Return the gas limit for registering this many entries."""
-    return BATCH_GAS + ENTRY_GAS * entries
+def _compute_cost(funds: Funds, entries: int) -> int:
+    return funds.compute_cost(BATCH) + entries * funds.compute_cost(REGISTRATION)

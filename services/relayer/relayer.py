@@ -157,4 +157,4 @@ class _Gauges:
         query = f"SELECT count(*) FROM models JOIN competitions USING (project) WHERE NOT is_closed AND {UNSCORED}"  # noqa: S608
         self._unscored.set(database.read_value(query))
         self._stored.set(database.count_stored_bytes())
-        self._balance.set((await wallet.fetch_funds()).balance / ETH.unit)
+        self._balance.set(await wallet.fetch_balance(ETH.address) / ETH.unit)

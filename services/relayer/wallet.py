@@ -17,11 +17,13 @@ from zarathustra.chain.contracts import COIN
 from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_field, parse_quantity
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
+from zarathustra.chain.sending.gas_schedule import fetch_gas_schedule
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.transactions import NO_VALUE, Intent, Sender, Transaction
 from zarathustra.chain.tokens import TokenContract, build_approval, fetch_token_balance
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
+from zarathustra.core.gas_costs import FOREIGN_GAS_CAP, GasSchedule, GasUse
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.runtime.lifecycle import Runtime
@@ -34,28 +36,18 @@ DUTY_PRICE_FACTOR: Final = (
 )
 SEND_SECONDS: Final = 90.0  # a stuck transaction must not hold up a reveal, which then replaces it
 TOO_EXPENSIVE: Final = "gas is too expensive for the relayer now"
-# Gas limits. Entrants' wallets and receivers can be contracts, whose code would run at the relayer's expense.
-GAS: Final = {
-    "approve": 100_000,
-    "claimFor": 500_000,
-    "moveClaim": 500_000,
-    "choose": 300_000,
-    "setPayee": 150_000,
-    "withdrawFor": 200_000,
-    "withdrawBySig": 200_000,
-    "enterAndReveal": 900_000,
-    "extend": 250_000,
-    "prolong": 900_000,
-    "settle": 300_000,
-    "refund": 200_000,
-}
 
 
 class Funds(NamedTuple):
-    """The account's balance, and the maximum fee per gas that a transaction would offer now."""
+    """The account's balance, the maximum fee per gas that a transaction would offer now, and the gas schedule."""
 
     balance: Wei
     price: Wei
+    schedule: GasSchedule
+
+    def compute_cost(self, *uses: GasUse) -> int:
+        """Return the most that transactions with these allowances can cost."""
+        return self.schedule.compute_gas(*uses) * self.price
 
 
 @dataclass
@@ -64,7 +56,6 @@ class _Order:
 
     project_id: ProjectId
     purpose: Purpose
-    gas: int
     nonce: int | None = None
 
 
@@ -100,8 +91,10 @@ class Wallet:
         self._sent = runtime.metrics.counter("transactions", "Successful transactions", ["function"])
 
     async def fetch_funds(self) -> Funds:
-        balance, fees = await asyncio.gather(self._view.fetch_balance(), self._view.fetch_fees())
-        return Funds(balance, fees.max_fee)
+        balance, fees, schedule = await asyncio.gather(
+            self._view.fetch_balance(), self._view.fetch_fees(), fetch_gas_schedule(self._rpc)
+        )
+        return Funds(balance, fees.max_fee, schedule)
 
     async def fetch_balance(self, token: Address) -> Wei:
         return await (
@@ -160,7 +153,7 @@ class Wallet:
             raise Retry(Reason.LOW_BALANCE, "the relayer has too little of the token", token=format_data(token))
         if (allowance := await held.fetch_allowance(payee)) < amount:
             for step in (NO_VALUE, amount) if allowance else (amount,):  # some tokens require a reset first
-                await self._send(project_id, purpose, "approve", build_approval(token, payee, step), GAS["approve"])
+                await self._send(project_id, purpose, "approve", build_approval(token, payee, step))
         return NO_VALUE
 
     async def simulate(self, contract: Contract, function: str, *arguments: object, value: Wei = NO_VALUE) -> None:
@@ -175,23 +168,21 @@ class Wallet:
         function: str,
         *arguments: object,
         value: Wei = NO_VALUE,
-        gas: int = 0,
     ) -> Receipt:
         """Call a contract, and return once the transaction is mined.
 
-        Raises Invalid if the call reverts or needs more than its gas limit, with the detail `was_sent` if that cost
+        Raises Invalid if the call reverts or needs more than FOREIGN_GAS_CAP, with the detail `was_sent` if that cost
         gas. Raises Retry if gas is too expensive, or if it is not mined in time; it may still be mined later.
         """
         transaction = _build(contract, function, arguments, value)
-        return await self._send(project_id, purpose, function, transaction, gas or GAS[function])
+        return await self._send(project_id, purpose, function, transaction)
 
-    async def _send(
-        self, project_id: ProjectId, purpose: Purpose, function: str, transaction: Transaction, gas: int
-    ) -> Receipt:
-        limit = None if purpose is Purpose.DUTY else gas
+    async def _send(self, project_id: ProjectId, purpose: Purpose, function: str, transaction: Transaction) -> Receipt:
+        # Entrants' wallets and receivers can be contracts, whose code would run at the relayer's expense.
+        limit = None if purpose is Purpose.DUTY or function == "registerMany" else FOREIGN_GAS_CAP
         capped = Transaction(transaction.to, transaction.data, transaction.value, max_gas=limit)
         async with self._lock:
-            order = self._order = _Order(project_id, purpose, gas)
+            order = self._order = _Order(project_id, purpose)
             try:
                 async with asyncio.timeout(SEND_SECONDS):
                     # A new sender reads its nonce from the chain, so the key's owner can use it in between.
@@ -222,7 +213,7 @@ class Wallet:
                 "INSERT INTO gas VALUES (?, ?, ?, ?, ?) ON CONFLICT (nonce) DO UPDATE SET time = excluded.time,"
                 " purpose = excluded.purpose, project = excluded.project, gwei = max(gwei, excluded.gwei)",
                 *(intent.nonce, self._runtime.now_ms() // 1000, order.purpose, order.project_id),
-                _to_gwei(order.gas * intent.fees.max_fee),
+                _to_gwei(intent.gas * intent.fees.max_fee),
             )
 
     async def _correct_charge(self, order: _Order, receipt: Receipt) -> None:

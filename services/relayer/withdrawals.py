@@ -14,9 +14,10 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.models import Models
 from services.relayer.policy import Purpose, decline
-from services.relayer.wallet import DAY, GAS
+from services.relayer.wallet import DAY
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core import gas_costs
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
@@ -188,7 +189,7 @@ class Withdrawals:
         if row is None or row["retry_at"] is None or row["retry_at"] > snapshot.now:
             return
         if row["transactions"] and row["state"] != WithdrawalState.SENT:
-            await self._bonds.require_affordable(snapshot, GAS["withdrawFor"])
+            await self._bonds.require_affordable(snapshot, gas_costs.FOREIGN_GAS_CAP)
         result = await self._pay(snapshot, row)
         if result.was_sent:
             self._database.postpone_closing(project_id, snapshot.block)

@@ -15,6 +15,7 @@ from zarathustra.chain.events.logs import Log
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.flights import Journal
 from zarathustra.chain.sending.transactions import NO_VALUE, Sender, Transaction
+from zarathustra.core import gas_costs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import (
     Fact,
@@ -24,6 +25,7 @@ from zarathustra.core.events import (
     SubmissionCommitted,
     Withdrawn,
 )
+from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.types import (
     ZERO_ADDRESS,
@@ -43,19 +45,15 @@ from zarathustra.core.types import (
 )
 
 COIN: Final = ZERO_ADDRESS  # the token address that stands for ETH
-# Minimum gas limits for calls that may open a task by the time they are mined. For their measured gas use, see
-# `contracts/snapshots/settlement.json`.
-OPENING_GAS: Final = {
-    "createProject": 500_000,
-    "createGatedProject": 550_000,
-    "reveal": 230_000,
-    "revealFor": 250_000,
-    "advance": 250_000,
+# Minimum gas limits for calls that may open a task by the time they are mined.
+GAS_FLOORS: Final = {
+    "createProject": gas_costs.PROJECT,
+    "createGatedProject": gas_costs.PROJECT,
+    "reveal": gas_costs.OPENING,
+    "revealFor": gas_costs.OPENING,
+    "advance": gas_costs.OPENING,
 }
-# A commit reads every pending submission, and a whole queue can arrive between its gas estimate and its block.
-COMMIT_GAS: Final = 180_000  # into an empty queue, with a token's transfer
-PENDING_GAS: Final = 6_000  # for each slot of the queue: two cold reads and the loop
-MAX_COUNTED_PENDING: Final = 1_000  # keeps the floor below any block's gas limit
+MAX_COUNTED_PENDING: Final = 1_000  # keeps a commit's floor below any block's gas limit
 
 F = TypeVar("F")
 
@@ -106,7 +104,7 @@ class SendingContract:
         value: Wei = NO_VALUE,
         may_restart: bool = True,
         journal: Journal | None = None,
-        least_gas: int = 0,
+        least_gas: int | GasUse = 0,
     ) -> "Executed":
         """Call a contract function in a transaction, and return once it is mined.
 
@@ -114,7 +112,7 @@ class SendingContract:
         broadcast, so that a payment is made only once. `least_gas` is a minimum gas limit.
         """
         data = encode_call(self._abi, function, *arguments)
-        transaction = Transaction(self._address, data, value, least_gas or OPENING_GAS.get(function, 0))
+        transaction = Transaction(self._address, data, value, least_gas or GAS_FLOORS.get(function, 0))
         if journal is not None:
             mined = await self._sender.send_once(transaction, journal)
         else:
@@ -367,10 +365,11 @@ class MarketContract:
         mined = await market.send("commitFor", project_id, commitment, author, signature, value=value, least_gas=gas)
         return find_fact(mined, SubmissionCommitted).index
 
-    async def _fetch_commit_gas(self, project_id: ProjectId) -> int:
+    async def _fetch_commit_gas(self, project_id: ProjectId) -> GasUse:
         """Return a gas limit that is enough for `commit` even if the submission queue fills up in the meantime."""
         ((max_pending, *_),) = await self._bind_market(project_id).simulate("limits")
-        return COMMIT_GAS + PENDING_GAS * min(int(max_pending), MAX_COUNTED_PENDING)
+        reading = gas_costs.PENDING_COMMIT_GAS * min(int(max_pending), MAX_COUNTED_PENDING)
+        return gas_costs.COMMIT._replace(execution=gas_costs.COMMIT.execution + reading)
 
     async def validate_commit(self, project_id: ProjectId, *, value: Wei) -> None:
         """Simulate `commit` and raise the same errors, without sending a transaction."""

@@ -12,6 +12,7 @@ from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.shared import SharedSender
 from zarathustra.chain.sending.transactions import Mined, Sender, Transaction
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import FOREIGN_GAS_CAP, KEEPER_CALL, GasUse
 from zarathustra.core.messages import CastVote, CertificateIssued, ConflictFound
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
@@ -32,11 +33,6 @@ from zarathustra.core.types import (
 TASK_DEFINITION_ID: Final = 0  # the task type in the AVS interface; this network has only one
 EVALUATION_TYPE: Final = "(bytes32,uint8,address,bytes32,uint8,int64,int64,int64,bytes32)"
 MAX_TOGETHER: Final = 8  # certificates per transaction; 16 cost as much each as 4 do
-# Gas cap for keeper calls that run a project's untrusted gate or token contract. Opening a task takes about half of it.
-# Certificates and the other keeper calls run only the protocol's own code, and need no cap.
-MAX_KEEPER_GAS: Final = 320_000
-# `skip` and `prolong` test the project's token, and Holdout accepts a failure only if that test had 500,000 gas.
-MAX_PROBING_GAS: Final = 1_800_000
 
 
 class Curve(Protocol):
@@ -118,8 +114,7 @@ class HoldoutSender:
         """
         if not await self.is_due(call):
             return None
-        gas = MAX_PROBING_GAS if call.function in ("skip", "prolong") else MAX_KEEPER_GAS
-        mined = await _send_capped(self._sender, self._holdouts[call.market], call.function, *call.arguments, gas=gas)
+        mined = await _send_capped(self._sender, self._holdouts[call.market], call.function, *call.arguments)
         return mined.receipt
 
 
@@ -159,7 +154,7 @@ class ChainTaskSender:
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
         """Send the transaction that moves a project's submission queue forward. Return None if no step is due.
 
-        If `max_steps` steps need more than MAX_KEEPER_GAS, fewer are taken. Raises Invalid(GAS_CAP) if a single step
+        If `max_steps` steps need more than FOREIGN_GAS_CAP, fewer are taken. Raises Invalid(GAS_CAP) if a single step
         needs more, and Invalid(NO_EFFECT) if the transaction achieved nothing.
         """
         market = self._market_of(project_id)
@@ -210,8 +205,10 @@ class ChainTaskSender:
         """Snapshot the operators and their stakes on chain. Return None if the last snapshot is too recent."""
         return await _send_unless_done(self._governance, "SealedTooRecently", "sealOperatorSet")
 
-    async def send_capped(self, contract: abi.Contract, function: str, args: Sequence[object], gas: int) -> Receipt:
-        """Send a call that runs third-party code, with the fixed gas limit `gas`.
+    async def send_capped(
+        self, contract: abi.Contract, function: str, args: Sequence[object], gas: int | GasUse
+    ) -> Receipt:
+        """Send a call that runs third-party code, with a gas limit of at most `gas`.
 
         Raises Invalid(GAS_CAP) if the call needs more gas, and Invalid(NO_EFFECT) if it reverts.
         """
@@ -249,16 +246,16 @@ class ChainTaskSender:
 
 
 async def _send_capped(
-    sender: Sender, contract: abi.Contract, function: str, *arguments: object, gas: int = MAX_KEEPER_GAS
+    sender: Sender, contract: abi.Contract, function: str, *arguments: object, gas: int | GasUse = FOREIGN_GAS_CAP
 ) -> Mined:
-    """Send a call that runs untrusted code, with a fixed gas limit.
+    """Send a call that runs untrusted code, with a gas limit of at most `gas`.
 
-    Such code can detect a simulation and behave differently, so the limit is `gas` even if the estimate is lower.
+    The limit has a floor, because an estimate can be too low: a call also succeeds if its gate runs out of gas.
     Raises Invalid(GAS_CAP) if the estimate exceeds `gas`, and Invalid(NO_EFFECT) if the call reverts.
     """
     data = abi.encode_call(contract.abi, function, *arguments)
     try:
-        return await sender.send(Transaction(contract.address, data, least_gas=gas, max_gas=gas))
+        return await sender.send(Transaction(contract.address, data, least_gas=KEEPER_CALL, max_gas=gas))
     except Invalid as error:
         if error.reason is not Reason.REVERTED:
             raise

@@ -10,7 +10,9 @@ from zarathustra.chain.nodes.answers import CallReverted, Refused
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
+from zarathustra.chain.sending.gas_schedule import fetch_gas_schedule
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import FOREIGN_GAS_CAP
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Digest, ProjectId
@@ -73,7 +75,8 @@ async def _is_blocked(rpc: Rpc, market: Address, token: Address, wallet: Address
 async def _simulate(rpc: Rpc, sender: Address, to: Address, data: bytes, *, value: int = 0) -> bytes | None:
     """Return the result of a call to untrusted code, or None if it fails."""
     request = {"from": format_data(sender), "to": format_data(to), "data": format_data(data)}
-    request |= {"value": format_quantity(value)}
+    gas = (await fetch_gas_schedule(rpc)).compute_gas(FOREIGN_GAS_CAP) // 2  # the rest is for our contracts
+    request |= {"value": format_quantity(value), "gas": format_quantity(gas)}
     try:
         return bytes(await rpc.call("eth_call", request, LATEST, parse=parse_data))
     except CallReverted:

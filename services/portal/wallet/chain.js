@@ -49,10 +49,12 @@ const SYMBOL = /^[A-Za-z][A-Za-z0-9.]{0,11}$/;
 const RESERVED_SYMBOL = /^(eth|ether|gwei|wei|units)\.*$/i;
 const MAX_DECIMALS = 36;
 
-// Gas limits as in zarathustra/chain/contracts.py. These calls cost more if the queue moves after the estimate.
+// Gas limits as in zarathustra/core/gas_costs.py. These calls cost more if the queue moves after the estimate.
 const GAS_MARGIN_PERCENT = 25n;
-const GAS_FLOORS = { reveal: 230_000n, advance: 250_000n };
-const COMMIT_GAS = 180_000n;
+const OPENING = { execution: 140_000n, slots: 5n };
+const GAS_FLOORS = { reveal: OPENING, advance: OPENING, commit: { execution: 90_000n, slots: 4n } };
+// A constructor that returns the gas of filling a storage slot, which depends on the chain's fork.
+const SLOT_PROBE = { data: "0x5a60015f555a90035f5260205ff3", gas: numberToHex(10_000_000) };
 const PENDING_GAS = 6_000n;
 const MAX_COUNTED_PENDING = 1_000;
 
@@ -231,9 +233,13 @@ class Wallet {
   }
 
   async #fetchGasFloor({ address, functionName }) {
-    if (functionName !== "commit") return GAS_FLOORS[functionName] ?? 0n;
+    const floor = GAS_FLOORS[functionName];
+    if (!floor) return 0n;
+    const slot = BigInt(await this.client.request({ method: "eth_call", params: [SLOT_PROBE, "latest"] }));
+    const gas = floor.execution + floor.slots * slot;
+    if (functionName !== "commit") return gas;
     const maxPending = await this.#bind(address, limitsAbi).read("limits");
-    return COMMIT_GAS + PENDING_GAS * BigInt(Math.min(maxPending, MAX_COUNTED_PENDING));
+    return gas + PENDING_GAS * BigInt(Math.min(maxPending, MAX_COUNTED_PENDING));
   }
 
   // Send a call, and return once it is mined.

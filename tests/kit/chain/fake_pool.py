@@ -12,8 +12,10 @@ from eth_account.typed_transactions import TypedTransaction
 from eth_hash.auto import keccak
 from hexbytes import HexBytes
 
+from tests.kit.chain.gas import OSAKA, encode_probe_result
 from zarathustra.chain.nodes.answers import Call, build_error
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.sending.gas_schedule import PROBE
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 
@@ -86,7 +88,10 @@ class FakePool(Rpc):
     errors: dict[str, list[Exception]] = field(default_factory=dict)
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        return [call.parse(self._answer(call.method, call.params)) for call in calls]
+        return [call.parse(self._answer_probe(call) or self._answer(call.method, call.params)) for call in calls]
+
+    def _answer_probe(self, call: Call) -> str | None:
+        return encode_probe_result(OSAKA) if call.method == "eth_call" and call.params[0]["data"] == PROBE else None
 
     def _answer(self, method: str, params: tuple[Any, ...]) -> Any:
         if method in ("eth_call", "eth_estimateGas"):

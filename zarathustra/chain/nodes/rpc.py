@@ -303,10 +303,12 @@ class HttpRpc(Rpc):
                 endpoint.limit_batch_size(half, get_time())  # shrink the next attempt; retrying now would take too long
             if not half or error.reason is not Reason.RPC_ERROR:
                 raise
+            # A node that lags, or geth while it indexes transactions, rejects a call that works a moment later.
+            is_temporary = "indexing" in error.message or any(map(_refers_to_block_hash, calls))
         results = await self._send_or_split_batch(endpoint, calls[:half]) + await self._send_or_split_batch(
             endpoint, calls[half:]
         )
-        if not any(map(_refers_to_block_hash, calls)):  # otherwise a lagging node may have caused the failure
+        if not is_temporary:
             endpoint.limit_batch_size(len(calls) - half, get_time())  # both halves worked, so the size was at fault
         return results
 

@@ -17,15 +17,15 @@ from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
+from zarathustra.chain.sending.gas_schedule import fetch_gas_limits
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.gas_costs import FOREIGN_GAS_CAP, GasUse
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash, BlockNumber, Bps, OperatorId, Wei
 
-# Gas limits of calls that run the source's code, so that a source that burns gas cannot drain a keeper.
-READ_GAS: Final = 400_000
-SLASH_GAS: Final = 1_500_000
+VIEW_GAS: Final = 5_000_000  # for reading the source, which costs nothing; enough to compare 128 members
 PAUSED: Final = "0x840a48d5"  # the selector of EigenLayer's error `CurrentlyPaused()`
 EVENTS: Final = ("OperatorBacked", "BackingSlashed")
 RECENT_BLOCKS: Final = 50_400  # a week of 12 s blocks
@@ -199,7 +199,7 @@ class BackingTracker:
         pending = {}  # by case: after a reorganization, one slash has logs in two blocks
         for slash, seen_at in list(self._slashes.items()):
             call = ViewCall(self._governance, "slashBacking", (slash.operator, slash.case_id))
-            error = await find_error(self._rpc, call, gas=SLASH_GAS)
+            error = await find_error(self._rpc, call, gas=FOREIGN_GAS_CAP)
             if error != "NothingToCollect":
                 self._slashes[slash] = head
                 pending[slash.operator, slash.case_id] = replace(slash, error=error)
@@ -220,7 +220,7 @@ class BackingTracker:
             return Wei(0)
         view = ViewCall(Contract(load_abi(abi.EIGENLAYER_ADAPTER), source), "stakeOf", (account,))  # as any source
         try:
-            response = await call_source(self._rpc, view, gas=READ_GAS)
+            response = await call_source(self._rpc, view)
         except Invalid:
             return None
         return Wei(int.from_bytes(response[:32])) if len(response) >= 32 else None
@@ -239,7 +239,7 @@ async def fetch_backings(rpc: Rpc, governance: Contract, block: BlockHash) -> tu
     return views[0].parse(source)[0], {slot: one for slot, one in by_slot if one.account != ZERO_ADDRESS}
 
 
-async def find_error(rpc: Rpc, view: ViewCall, *, gas: int) -> str | None:
+async def find_error(rpc: Rpc, view: ViewCall, *, gas: int | GasUse) -> str | None:
     """Return why a call would fail, or None if it would succeed."""
     try:
         await call_source(rpc, view, gas=gas)
@@ -248,13 +248,14 @@ async def find_error(rpc: Rpc, view: ViewCall, *, gas: int) -> str | None:
     return None
 
 
-async def call_source(rpc: Rpc, view: ViewCall, *, gas: int) -> bytes:
+async def call_source(rpc: Rpc, view: ViewCall, *, gas: int | GasUse = VIEW_GAS) -> bytes:
     """Simulate a call that reaches the external staking contract, such as the EigenLayer adapter.
 
     Raises Invalid(REVERTED) if the call reverts or runs out of gas.
     """
+    (limit,) = await fetch_gas_limits(rpc, gas)
     try:
         with explain_reverts(f"call {view.function}"):
-            return bytes(await rpc.w3.eth.call({**view.to_transaction(), "gas": gas}, LATEST))
+            return bytes(await rpc.w3.eth.call({**view.to_transaction(), "gas": limit}, LATEST))
     except Refused as error:
         raise Invalid(Reason.REVERTED, f"call {view.function}", error=error.message) from error

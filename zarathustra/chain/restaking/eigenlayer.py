@@ -15,13 +15,12 @@ from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.immutables import fill_template
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.restaking.backings import SLASH_GAS, call_source
+from zarathustra.chain.restaking.backings import call_source
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Wei
 
 OPERATOR_SET_ID: Final = 0
 PAUSED_ALLOCATIONS, PAUSED_REGISTRATIONS = 0, 2  # AllocationManager's pause flags
-MEMBERS_GAS: Final = 5_000_000  # comparing 128 members with 128 backing accounts
 
 _SET: Final = "(address,uint32)"
 # Parameter and result types of the functions that we call, on all of EigenLayer's contracts and the strategy's token.
@@ -165,13 +164,13 @@ async def fetch_allocation(rpc: Rpc, adapter: Adapter, account: Address) -> Allo
 async def fetch_pending_redistributions(rpc: Rpc, adapter: Adapter) -> Sequence[int]:
     """Return the ids of the slashes whose tokens have not reached the recipient. Raises Invalid(REVERTED)."""
     view = ViewCall(adapter.contract, "pendingRedistributions")
-    return list(view.parse(format_data(await call_source(rpc, view, gas=SLASH_GAS)))[0])
+    return list(view.parse(format_data(await call_source(rpc, view)))[0])
 
 
 async def fetch_idle_member(rpc: Rpc, adapter: Adapter) -> Address | None:
     """Return a member of our operator set in EigenLayer whose operator has exited. Raises Invalid(REVERTED)."""
     view = ViewCall(adapter.contract, "idleMember")
-    member: Address = view.parse(format_data(await call_source(rpc, view, gas=MEMBERS_GAS)))[0]
+    member: Address = view.parse(format_data(await call_source(rpc, view)))[0]
     return None if member == ZERO_ADDRESS else member
 
 

@@ -8,6 +8,7 @@ from zarathustra.chain.events.logs import Log
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.fees import Fees
 from zarathustra.core.errors import Retry
+from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.types import Address, BlockNumber, Wei
 
 NO_VALUE: Final = Wei(0)
@@ -25,8 +26,8 @@ class Transaction:
     to: Address | None
     data: bytes
     value: Wei = NO_VALUE
-    least_gas: int = 0
-    max_gas: int | None = None
+    least_gas: int | GasUse = 0
+    max_gas: int | GasUse | None = None
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,7 @@ class Intent:
     transaction_hash: bytes
     to: Address | None
     fees: Fees
+    gas: int = 0  # the gas limit, if known
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,10 @@ class Flight:
     sent_at: BlockNumber | None = None  # latest block when we began to wait, or last rebroadcast
     journal: Journal | None = None
     odd_since: float | None = None  # when the node's nonce count first disagreed with ours
+    first_gas: int = field(init=False)  # the lowest gas limit of its versions
+
+    def __post_init__(self) -> None:
+        self.first_gas = self.gas
 
     def note(self, transaction_hash: bytes) -> None:
         """Remember the hash of one broadcast version of this transaction, since any version may be mined."""

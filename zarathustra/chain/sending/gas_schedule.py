@@ -9,7 +9,7 @@ from typing import Any, Final
 from zarathustra.chain.calls import LATEST
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.core.gas_costs import GasSchedule
+from zarathustra.core.gas_costs import GasSchedule, GasUse
 
 PROBED_CODE_BYTES: Final = 0x80
 PROBE: Final = (
@@ -32,6 +32,14 @@ async def fetch_gas_schedule(rpc: Rpc) -> GasSchedule:
     request = {"data": PROBE, "gas": format_quantity(PROBE_GAS)}
     schedule: GasSchedule = await rpc.call("eth_call", request, LATEST, parse=_parse_schedule)
     return schedule
+
+
+async def fetch_gas_limits(rpc: Rpc, *limits: int | GasUse) -> list[int]:
+    """Convert allowances to gas. Numbers stay as they are, and need no request."""
+    if len(numbers := [one for one in limits if isinstance(one, int)]) == len(limits):
+        return numbers
+    schedule = await fetch_gas_schedule(rpc)
+    return [one if isinstance(one, int) else schedule.compute_gas(one) for one in limits]
 
 
 def _parse_schedule(response: Any) -> GasSchedule:

@@ -6,7 +6,7 @@ allocate nonce ─ sign ─ record intent ─ broadcast      under a lock, so th
    │                                       └─ rejected → is the transaction known, or its nonce already used?
    │                                                     is another pending with this nonce? fees +12.5%
    │                                                     are earlier nonces pending? wait until one is mined
-wait ─ receipt → status 1: done; status 0: Invalid(REVERTED)
+wait ─ receipt → status 1: done; status 0: Invalid(REVERTED), or one more attempt if its gas limit was too low
    └─ stuck for N blocks → same nonce, fees +12.5%, record intent, broadcast again
 """
 
@@ -31,6 +31,7 @@ from zarathustra.chain.sending.flights import (
     SentElsewhere,
     Transaction,
 )
+from zarathustra.chain.sending.gas_schedule import fetch_gas_limits
 from zarathustra.chain.sending.pool import AccountView, FoundReceipt, parse_hash_of
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
 __all__ = ["DEFAULT_POLL_S", "NO_VALUE", "Fees", "Intent", "Mined", "Sender", "Transaction"]
 
 GAS_MARGIN_PERCENT: Final = 25  # the state can change before inclusion, and unused gas is free
+MAX_GAS_MARGIN: Final = 4_000_000  # so that a large deployment still fits into a block
+MAX_EXECUTION_GAS: Final = 2**24  # Osaka rejects a higher limit (EIP-7825); Amsterdam allows it for new state
 DEFAULT_STUCK_BLOCKS: Final = 3
 DEFAULT_POLL_S: Final = 1.0
 DEFAULT_PATIENCE_S: Final = 30.0  # a nonce can show before its receipt does, and some nodes lag
@@ -53,7 +56,6 @@ MAX_BROADCASTS: Final = 30  # for one replacement; 1.125^30 is 34 times the firs
 MAX_UNEXPLAINED: Final = 8
 
 MAX_RESTARTS: Final = 5  # retries after another process used our nonce
-TRANSFER_GAS: Final = 21_000
 NO_NONCE: Final = -1  # no nonce has been allocated yet
 
 # After these errors, we cannot know whether a node accepted the transaction.
@@ -65,6 +67,10 @@ class NonceTaken(Exception):  # noqa: N818  # internal: `send` retries with a ne
 
     def __init__(self, next_nonce: int | None = None) -> None:
         self.next_nonce = next_nonce
+
+
+class _OutOfGas(Invalid):
+    """A mined call failed, and would succeed with more gas. A fork may have raised its cost after the estimate."""
 
 
 class _MempoolLimit(Retry):
@@ -193,7 +199,13 @@ class Sender:
     # ---- nonces
 
     async def _send_new(self, transaction: Transaction, journal: Journal | None = None) -> Mined:
-        """Broadcast a transaction with a new nonce, and wait for its receipt."""
+        """Broadcast a transaction with a new nonce, and wait for its receipt. Repeat it once if it runs out of gas."""
+        flight = await self._submit(transaction, journal)
+        try:
+            return await self._confirm(flight)
+        except _OutOfGas:
+            if journal is not None and (sent := journal.read()) is not None and sent.nonce == flight.nonce:
+                journal.forget(sent)
         return await self._confirm(await self._submit(transaction, journal))
 
     async def _resume(self, transaction: Transaction, sent: Sent, journal: Journal) -> Mined:
@@ -294,7 +306,7 @@ class Sender:
         for _ in range(MAX_BROADCASTS):
             raw, transaction_hash = self._sign(flight)
             to, fees = flight.transaction.to, flight.fees
-            intent = Intent(self.address, flight.nonce, transaction_hash, to, fees)
+            intent = Intent(self.address, flight.nonce, transaction_hash, to, fees, flight.gas)
             await self._on_intent(intent)
             if flight.journal is not None:
                 await flight.journal.record(intent)
@@ -420,10 +432,12 @@ class Sender:
     async def _fill_gap(self, nonce: int, flight: Flight) -> None:
         """Use up `nonce`, and the unused ones between it and `flight`, with empty transactions to our own address."""
         fees = flight.fees.raised_to(await self._view.fetch_fees()).capped(self._max_fee)
+        empty = Transaction(self.address, b"")
+        gas = await self._estimate_gas(empty)
         async with self._lock:
             with suppress(NonceTaken):  # the gap is already closed
                 while nonce < flight.nonce and nonce not in self._in_flight:
-                    await self._broadcast(Flight(Transaction(self.address, b""), nonce, TRANSFER_GAS, fees))
+                    await self._broadcast(Flight(empty, nonce, gas, fees))
                     nonce = max(nonce + 1, await self._view.count_pending())
 
     async def _send_again(self, flight: Flight) -> None:
@@ -431,6 +445,8 @@ class Sender:
         if flight.fees.max_fee < self._max_fee:
             fees = await self._view.fetch_fees()
             flight.fees = flight.fees.bumped().raised_to(fees).capped(self._max_fee)
+            with suppress(Invalid, Refused):  # after a fork, the old limit may be too low even to be included
+                flight.gas = max(flight.gas, await self._estimate_gas(flight.transaction))
         await self._broadcast(flight)
 
     async def _handle_receipt(self, found: FoundReceipt, flight: Flight) -> Mined:
@@ -453,7 +469,16 @@ class Sender:
         except Refused:
             if not self._has_mismatch_timed_out(flight):
                 raise
-        return Invalid(Reason.REVERTED, "the mined transaction reverted", error="UnknownError", block=block)
+        kind = _OutOfGas if await self._needs_more_gas(flight) else Invalid
+        return kind(Reason.REVERTED, "the mined transaction reverted", error="UnknownError", block=block)
+
+    async def _needs_more_gas(self, flight: Flight) -> bool:
+        if flight.transaction.to is None:  # with another nonce, a contract would get another address
+            return False
+        try:
+            return await self._estimate_gas(flight.transaction) > flight.first_gas
+        except (Invalid, Refused):
+            return False
 
     # ---- node
 
@@ -466,12 +491,19 @@ class Sender:
         # process's transaction, which this one replaces, could make the estimate revert.
         with explain_reverts("the gas estimate reverted"):
             gas = await self._rpc.w3.eth.estimate_gas(self._to_request(transaction), LATEST)
-        limit = max(transaction.least_gas, gas * (100 + GAS_MARGIN_PERCENT) // 100)
+        floor, cap = await fetch_gas_limits(self._rpc, transaction.least_gas, transaction.max_gas or 0)
+        limit = max(floor, add_gas_margin(gas))
         if transaction.max_gas is None:
             return limit
-        if gas > transaction.max_gas:
-            raise Invalid(Reason.GAS_CAP, "the call needs too much gas", needed=gas, cap=transaction.max_gas)
-        return min(limit, transaction.max_gas)
+        if gas > cap:
+            raise Invalid(Reason.GAS_CAP, "the call needs too much gas", needed=gas, cap=cap)
+        return min(limit, cap)
+
+
+def add_gas_margin(estimate: int) -> int:
+    """Return the gas limit for an estimate. The margin never makes a valid transaction too large for Osaka."""
+    limit = estimate + min(estimate * GAS_MARGIN_PERCENT // 100, MAX_GAS_MARGIN)
+    return limit if estimate > MAX_EXECUTION_GAS else min(limit, MAX_EXECUTION_GAS)
 
 
 def _load_account(secret_key: bytes) -> Signer:

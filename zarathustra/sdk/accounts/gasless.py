@@ -7,11 +7,13 @@ from typing import Final
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contracts import SendingContract, find_fact
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.chain.wallets import is_dead_end
+from zarathustra.core import gas_costs
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
@@ -28,7 +30,6 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of, sign_in, try_relayers
 
-TRANSACTION_GAS: Final = 100_000  # a registration or a withdrawal, with a margin
 CONFIRMATION_SECONDS: Final = 300.0  # for a relayer's transaction to be mined
 FAILOVER_SECONDS: Final = 90.0  # for the same, before the next relayer is asked too
 
@@ -38,7 +39,7 @@ async def needs_relayer(client: Client) -> bool:
     if not client.reader.network.relayers or client.sign is None:
         return False
     view = AccountView(client.reader.rpc, client.address)
-    return await view.fetch_balance() < TRANSACTION_GAS * (await view.fetch_fees()).max_fee
+    return await view.fetch_balance() < await fetch_max_cost(client.reader.rpc, gas_costs.PAYMENT)
 
 
 async def set_display_name(client: Client, name: str, *, members: Sequence[str] | None = None) -> None:
@@ -134,8 +135,8 @@ async def send_funds(client: Client, token: Address, amount: Wei, to: Address) -
     currency, balances = await reader.tokens.fetch(token), await fetch_balances(reader, client.address, [token])
     if amount > (balance := balances.get(currency, Wei(0))):
         raise Invalid(Reason.LOW_BALANCE, f"the account has only {currency.format(balance)}")
-    is_coin, price = token == ZERO_ADDRESS, (await AccountView(reader.rpc, client.address).fetch_fees()).max_fee
-    if balances[ETH] - amount * is_coin < (cost := Wei(TRANSACTION_GAS * price)):
+    is_coin, cost = token == ZERO_ADDRESS, await fetch_max_cost(reader.rpc, gas_costs.PAYMENT)
+    if balances[ETH] - amount * is_coin < cost:
         advice = "send less" if is_coin else f"first send that to {format_address(client.address)}"
         raise Invalid(Reason.LOW_BALANCE, f"the account needs up to {ETH.format(cost)} for gas: {advice}")
     if is_coin:

@@ -20,7 +20,7 @@ from zarathustra.chain.public_chains import MAINNET, USDC, PublicChain
 from zarathustra.chain.restaking.deploy import AdapterParameters, fetch_adapter_gas
 from zarathustra.chain.sending.gas_schedule import fetch_gas_schedule
 from zarathustra.chain.sending.pool import AccountView
-from zarathustra.chain.sending.transactions import GAS_MARGIN_PERCENT
+from zarathustra.chain.sending.transactions import add_gas_margin
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
@@ -201,7 +201,7 @@ async def _fetch_remaining_gas(
         uses += await fetch_adapter_gas(rpc, founding.founder, progress.addresses[abi.GOVERNANCE], eigenlayer)
     limits = list(map((await fetch_gas_schedule(rpc)).compute_gas, uses))
     # A node accepts a transaction only if the balance also covers the unused part of its limit.
-    return sum(limits) + max(limits, default=0) * GAS_MARGIN_PERCENT // 100
+    return sum(limits) + max((add_gas_margin(one) - one for one in limits), default=0)
 
 
 def _round_up(amount: int) -> Wei:

@@ -10,24 +10,23 @@ from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.governing.administration import STAKE, fetch_settings
 from zarathustra.chain.public_chains import HOODI, SEPOLIA
-from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.chain.tokens import fetch_token_balance
+from zarathustra.core import gas_costs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Slot, Wei
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.operators.key_folder import KeyFolder
-from zarathustra.sdk.operators.restaking import RESTAKE_GAS, RestakePlan, plan_restaking
+from zarathustra.sdk.operators.restaking import RestakePlan, plan_restaking
 from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator
 from zarathustra.signing.backends import FAST, load_backend
 
-REGISTER_GAS: Final = 600_000  # includes an ERC-20 approval; `contracts/snapshots` has the measurements
-TRANSFER_GAS: Final = 21_000
 CENT: Final = WEI_PER_ETHER // 100
 
 
@@ -72,9 +71,8 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
         raise Invalid(Reason.BAD_SETTING, f"this network's minimum stake is {minimum}")
     balances = {account: await reader.market.fetch_balance(account) for account in keys.gas_accounts}
     transfers = {account: Wei(gas - held) for account, held in balances.items() if held < gas and (is_new or not held)}
-    fees = await AccountView(reader.rpc, Address(keys.operator_id)).fetch_fees()
-    max_fees = fees.max_fee * (REGISTER_GAS * is_new + TRANSFER_GAS * len(transfers))
-    return Costs(stake if is_new else Wei(0), transfers, Wei(max_fees))
+    uses = [gas_costs.OPERATOR] * is_new + [gas_costs.ETH_TRANSFER] * len(transfers)
+    return Costs(stake if is_new else Wei(0), transfers, await fetch_max_cost(reader.rpc, *uses))
 
 
 async def add_restaking(reader: Reader, costs: Costs, keys: KeyFolder, *, owner: Address, percent: int) -> Costs:
@@ -83,8 +81,8 @@ async def add_restaking(reader: Reader, costs: Costs, keys: KeyFolder, *, owner:
     Raises Invalid(BAD_SETTING) if the network does not use EigenLayer, or if `owner` cannot back this operator.
     """
     plan = await plan_restaking(reader, keys.operator_id, owner, percent=percent)
-    fees = await AccountView(reader.rpc, owner).fetch_fees()
-    return replace(costs, max_fees=Wei(costs.max_fees + fees.max_fee * RESTAKE_GAS * plan.is_due), restaking=plan)
+    cost = await fetch_max_cost(reader.rpc, gas_costs.RESTAKING) if plan.is_due else 0
+    return replace(costs, max_fees=Wei(costs.max_fees + cost), restaking=plan)
 
 
 async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Address, costs: Costs) -> dict[str, str]:

@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.restaking import eigenlayer
@@ -15,8 +14,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, OperatorId, Wei
 from zarathustra.sdk.network.client import Client, Reader
-
-RESTAKE_GAS: Final = 1_800_000  # all transactions of `restake`, in a network with 128 restaked operators
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ FEES_SHARE: Final = Fraction(1, 10)  # of the prize; the paid evaluations should
 # Fees are multiples of the network's minimum fee, which is the only price that the chain knows in every token. At its
 # default of 0.0001 ETH, one multiple pays for two models of this much work on 128 operators, about two core-hours.
 WORK_PER_MIN_FEE: Final = 1_000_000_000_000
-GAS_MIN_FEES: Final = 20  # for gas while it is cheap or unknown: 2 gwei by default, since the fee must last for weeks
+GAS_MIN_FEES: Final = 20  # for gas while it is cheap or unknown, since the fee must last for weeks
 MAX_FEES_SHARE: Final = Fraction(1, 2)  # of the prize; a bond is at least two fees, and must stay well below the prize
 
 

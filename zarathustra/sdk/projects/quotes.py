@@ -1,24 +1,21 @@
 """Estimates the cost of publishing a project or submitting a model, before any transaction is sent."""
 
 from dataclasses import dataclass
-from typing import Final
 
 from zarathustra.chain.contracts import COIN
+from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.stored import StoredProject
+from zarathustra.core import gas_costs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.offers import Offer
 from zarathustra.core.project import ProjectParams, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Terms
-
-# Gas estimates, with a margin for longer strings and cold storage. The measurements are in `contracts/snapshots`.
-PUBLISH_GAS: Final = 600_000
-COMPETITION_GAS: Final = 200_000  # in addition: naming Holdout as the gate, and opening the competition
-SUBMIT_GAS: Final = 400_000  # a commit into a full queue, and a reveal that opens the task
 
 
 @dataclass(frozen=True)
@@ -49,14 +46,14 @@ class EntryQuote(Quote):
 async def quote_submission(reader: Reader, account: Address, project_id: ProjectId) -> EntryQuote:
     """Return what it costs an account to enter a model: the bond, and the gas of commit and reveal."""
     project = await reader.market.fetch_stored_project(project_id)
-    quote = await _fetch_quote(reader, account, project.token, project.bond, gas=SUBMIT_GAS)
+    quote = await _fetch_quote(reader, account, project.token, project.bond, gas_costs.COMMIT, gas_costs.OPENING)
     return EntryQuote(**vars(quote), offer=await fetch_offer(reader, project_id, project))
 
 
 async def quote_project(reader: Reader, account: Address, terms: Terms) -> Quote:
     """Return what it costs an account to publish a project: pool and budget, and the gas."""
-    gas = PUBLISH_GAS + (COMPETITION_GAS if terms.deadline else 0)
-    return await _fetch_quote(reader, account, terms.token, Wei(terms.pool + terms.budget), gas=gas)
+    uses = [gas_costs.PROJECT, gas_costs.COMPETITION] if terms.deadline else [gas_costs.PROJECT]
+    return await _fetch_quote(reader, account, terms.token, Wei(terms.pool + terms.budget), *uses)
 
 
 def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro, guaranteed: Wei = Wei(0)) -> Wei:
@@ -102,7 +99,7 @@ async def fetch_offer(reader: Reader, project_id: ProjectId, project: StoredProj
     )
 
 
-async def _fetch_quote(reader: Reader, account: Address, token: Address, payment: Wei, *, gas: int) -> Quote:
-    view = AccountView(reader.rpc, account)
-    fees = await view.fetch_fees()
-    return Quote(token, payment, Wei(gas * fees.max_fee), await view.fetch_balance())
+async def _fetch_quote(reader: Reader, account: Address, token: Address, payment: Wei, *uses: GasUse) -> Quote:
+    approval = [] if token == COIN else [gas_costs.PAYMENT]
+    cost = await fetch_max_cost(reader.rpc, *uses, *approval)
+    return Quote(token, payment, cost, await AccountView(reader.rpc, account).fetch_balance())

@@ -6,6 +6,7 @@ from typing import Final
 
 from zarathustra.chain.sending.flights import Transaction
 from zarathustra.chain.sending.pool import AccountView
+from zarathustra.core import gas_costs
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
@@ -27,7 +28,6 @@ from zarathustra.sdk.publishing.relayer_quotes import (
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, retry
 from zarathustra.telemetry.log import get_logger
 
-MAX_TRANSFER_GAS: Final = 100_000  # a relayer could name a contract that burns the owner's gas
 REPORT_SECONDS: Final = 30.0  # the relayer's node may lag behind the owner's
 
 
@@ -97,7 +97,8 @@ async def _pay(
             raise Invalid(Reason.RELAYER_DECLINED, quote.problem)
         if quote.is_paid or not quote.price:
             return
-        transfer = Transaction(quote.address, build_payment_memo(project_id), quote.price, max_gas=MAX_TRANSFER_GAS)
+        # A relayer could name a contract that burns the owner's gas.
+        transfer = Transaction(quote.address, build_payment_memo(project_id), quote.price, max_gas=gas_costs.PAYMENT)
         mined = await client.sender.send_once(transfer, journal)
         request = replace(request, entrants=quote.entrants or request.entrants)
     report = partial(relayer.report_payment, project_id, mined.receipt.transaction_hash, request)

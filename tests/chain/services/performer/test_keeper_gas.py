@@ -3,17 +3,20 @@
 import pytest
 
 from tests.kit.chain.anvil import mine
+from tests.kit.chain.gas import OSAKA
 from tests.kit.chain.market import BOND, TestMarket, Verdict, deploy_release, make_params, open_market
 from zarathustra.chain.deployments.releases import SECOND
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.chain.operator_sender import MAX_KEEPER_GAS, HoldoutCall
+from zarathustra.chain.operator_sender import HoldoutCall
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import KEEPER_CALL
 from zarathustra.core.project import market_of
 from zarathustra.core.types import Address, ProjectId
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
+MAX_KEEPER_GAS = OSAKA.compute_gas(KEEPER_CALL)  # for a call whose simulation is cheap
 HOSTILE = Address(b"\x6a" * 20)
 BURNING = "0xfe"
 # Returns 1 if the gas price is 0, as in a simulation, or else burns all gas.

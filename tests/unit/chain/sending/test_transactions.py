@@ -12,7 +12,14 @@ from tests.kit.waiting import until, within
 from zarathustra.chain.nodes.answers import build_error
 from zarathustra.chain.sending.flights import RecordIntent
 from zarathustra.chain.sending.pool import LEAST_TIP
-from zarathustra.chain.sending.transactions import MAX_BROADCASTS, MAX_UNEXPLAINED, Intent, Sender, Transaction
+from zarathustra.chain.sending.transactions import (
+    MAX_BROADCASTS,
+    MAX_UNEXPLAINED,
+    Intent,
+    Sender,
+    Transaction,
+    add_gas_margin,
+)
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
@@ -198,6 +205,37 @@ async def test_call_value_and_contract_creation_are_signed_as_given() -> None:
     tried = [(one.get("to"), one["data"], one["value"]) for one in pool.simulated]
     called, created = ("0x" + "22" * 20, "0x" + b"call".hex(), "0x5"), (None, "0x" + b"code".hex(), "0x0")
     assert tried == [called, called, created, created]  # once to simulate, once to estimate gas
+
+
+@pytest.mark.parametrize(("estimate", "limit"), [(100, 125), (15_000_000, 2**24), (49_000_000, 53_000_000)])
+def test_gas_margin_keeps_a_transaction_includable(estimate, limit):
+    assert add_gas_margin(estimate) == limit
+
+
+@pytest.mark.parametrize(
+    ("transaction", "nonces"),
+    [(TRANSFER, [0, 1]), (Transaction(None, b"code"), [0]), (Transaction(TRANSFER.to, b"", max_gas=50_000), [0])],
+    ids=["call", "deployment", "above its cap"],
+)
+async def test_call_whose_cost_keeps_rising_is_repeated_at_most_once(transaction, nonces):
+    pool = FakePool(GETH, status=0)
+
+    async def raise_cost(intent):
+        pool.fixed["eth_estimateGas"] = hex(5 * intent.gas)
+
+    with pytest.raises(Invalid, match="reverted"):
+        await within(make_sender(pool, on_intent=raise_cost).send(transaction))
+    assert [one["nonce"] for one in pool.contents] == nonces
+
+
+async def test_stuck_transaction_gets_a_new_gas_estimate():
+    pool = FakePool(GETH, is_mining=False)
+
+    async def fork(intent):
+        pool.fixed["eth_estimateGas"], pool.is_mining = hex(200_000), intent.gas >= 200_000
+
+    await within(make_sender(pool, on_intent=fork).send(TRANSFER))
+    assert [(one["nonce"], one["gas"]) for one in pool.contents] == [(0, GAS), (0, 250_000)]
 
 
 # ---- fee bumping

@@ -130,6 +130,17 @@ async def test_failed_or_displaced_payment_is_resent_with_the_next_nonce(tmp_pat
     assert [fields["nonce"] for fields in pool.contents if fields["value"]] == [0, 1]
 
 
+async def test_payment_that_a_fork_leaves_out_of_gas_is_made_once(tmp_path: Path) -> None:
+    pool = FakePool(GETH)
+
+    async def fork(intent: Intent) -> None:
+        pool.fixed["eth_estimateGas"], pool.status = hex(200_000), int(intent.gas >= 200_000)
+
+    for _ in range(2):
+        await within(make_sender(pool, fork).send_once(CALL, open_payment(tmp_path)))
+    assert [(one["nonce"], one["gas"]) for one in pool.contents] == [(0, 26_250), (1, 250_000)]
+
+
 async def test_nothing_is_sent_if_the_disk_is_full(tmp_path: Path) -> None:
     pool = FakePool(GETH)
     payment = open_payment(tmp_path)

@@ -159,7 +159,7 @@ def test_fee_covers_gas_from_a_tenth_to_30_gwei_unless_the_prize_is_tiny(min_fee
     rng = random.Random(3)
     for _ in range(2_000):
         prize, price = min_fee * rng.randrange(10 ** rng.randrange(1, 7)), rng.randrange(10**8, 30 * 10**9)
-        gas = GasQuote(price, 2 * price, Fraction(min_fee, MIN_FEE))
+        gas = GasQuote(price, 2 * price, 1_000_000, Fraction(min_fee, MIN_FEE))
         fee = compute_fee(prize, work=1, min_fee=min_fee, gas=gas)
         covered = gas.compute_break_even(fee)
         assert (covered < price) == bool(check_gas(fee, ETH, gas))

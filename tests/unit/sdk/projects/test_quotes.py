@@ -4,22 +4,24 @@ import json
 
 import pytest
 
+from tests.kit.chain.gas import OSAKA
 from tests.kit.paths import ROOT
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import COMMIT, COMPETITION, OPENING, PROJECT
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.projects.quotes import COMPETITION_GAS, PUBLISH_GAS, SUBMIT_GAS, Quote, validate_funds
+from zarathustra.sdk.projects.quotes import Quote, validate_funds
 
 
 def test_gas_estimates_cover_the_measured_calls() -> None:
     measured = json.loads((ROOT / "contracts" / "snapshots" / "settlement.json").read_text())
-    assert int(measured["createProject, which opens the baseline"]) < PUBLISH_GAS
-    assert int(measured["commit"]) + int(measured["reveal, which opens the task"]) < SUBMIT_GAS
+    assert int(measured["createProject, which opens the baseline"]) < OSAKA.compute_gas(PROJECT)
+    assert int(measured["commit"]) + int(measured["reveal, which opens the task"]) < OSAKA.compute_gas(COMMIT, OPENING)
 
 
 def test_gas_estimate_covers_publishing_a_competition() -> None:
     measured = json.loads((ROOT / "contracts" / "snapshots" / "settlement.json").read_text())
     calls = ("createGatedProject, which opens the baseline", "Holdout.open")
-    assert sum(int(measured[call]) for call in calls) < PUBLISH_GAS + COMPETITION_GAS
+    assert sum(int(measured[call]) for call in calls) < OSAKA.compute_gas(PROJECT, COMPETITION)
 
 
 def test_balance_one_wei_short_is_rejected() -> None:

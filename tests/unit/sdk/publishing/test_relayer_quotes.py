@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from services.relayer.policy import estimate_needs
+from tests.kit.chain.gas import OSAKA
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.relaying.messages import QuoteRequest
@@ -37,7 +38,7 @@ def test_limit_follows_a_small_prize_in_ether_or_the_owner() -> None:
 @pytest.mark.parametrize(("gwei", "entrants"), [(1, 100), (5, 55), (10, 23), (20, 7), (30, 1), (35, 0)])
 def test_default_limit_buys_fewer_entrants_when_gas_is_expensive(gwei: int, entrants: int) -> None:
     first, full = (
-        estimate_needs(one, service_fee=CENT, fee_per_gib=CENT // 10).compute_price(gwei * 10**9)
+        estimate_needs(one, OSAKA, service_fee=CENT, fee_per_gib=CENT // 10).compute_price(gwei * 10**9)
         for one in (replace(REQUEST, entrants=1), REQUEST)
     )
     plan = choose_relayers(REQUEST, [RelayerQuote("a", price=full, min_price=first)], RelayerBudget(), funds=99 * CENT)

@@ -8,7 +8,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.telemetry.metrics import Metrics
 
-GAS = GasQuote(30 * 10**9, 60 * 10**9)
+GAS = GasQuote(30 * 10**9, 60 * 10**9, 1_000_000)
 
 
 async def test_only_a_low_fee_is_reported_once_even_after_an_outage() -> None:

@@ -17,6 +17,7 @@ from services.relayer.policy import (
     find_budget_objection,
 )
 from services.relayer.withdrawals import Transfer, schedule_transfer
+from tests.kit.chain.gas import AMSTERDAM, OSAKA
 from tests.kit.chain.projects import build_params
 from tests.kit.scoring.artefacts import SQUARE
 from tests.kit.scoring.holdout import holdout_evaluator
@@ -91,9 +92,10 @@ def test_storage_that_an_owner_paid_for_is_kept_for_its_competition(own, other, 
 
 
 @pytest.mark.parametrize("gas_price", [10**8, 10**11])
-def test_paid_quote_covers_its_registrations_at_the_quoted_gas_price(gas_price):
-    needs = estimate_needs(QuoteRequest(OWNER, ETH.address, 100, 5), service_fee=10**16, fee_per_gib=10**15)
-    assert needs.compute_gas_credit(needs.compute_price(gas_price)) == 500 * 55_000 * gas_price
+@pytest.mark.parametrize(("schedule", "gas"), [(OSAKA, 58_112), (AMSTERDAM, 146_032)])
+def test_paid_quote_covers_its_registrations_at_the_quoted_gas_price(gas_price, schedule, gas):
+    needs = estimate_needs(QuoteRequest(OWNER, ETH.address, 100, 5), schedule, service_fee=10**16, fee_per_gib=10**15)
+    assert needs.compute_gas_credit(needs.compute_price(gas_price)) == 500 * gas * gas_price
 
 
 @pytest.mark.parametrize(

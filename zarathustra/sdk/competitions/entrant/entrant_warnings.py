@@ -6,9 +6,11 @@ from typing import Final
 
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.stored import StoredProject
 from zarathustra.chain.tokens import fetch_token_balance
+from zarathustra.core import gas_costs
 from zarathustra.core.competition import BOND_DIVISOR, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
@@ -25,9 +27,6 @@ from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
-# Gas estimates with a margin. The measurements are in `contracts/snapshots`.
-CLAIM_GAS: Final = 400_000  # a competition's first claim, with a token's approval
-TURN_GAS: Final = 700_000  # entering and revealing
 PROJECTS_AT_ONCE: Final = 20  # anybody can create projects, and requests for all of them could flood the node
 BEFORE_CLAIMS_CLOSE: Final = frozenset({Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS})
 _MOVE: Final = "Run `zarathustra submission resume` where the ticket is, or name its folder with --tickets."
@@ -72,7 +71,7 @@ async def fetch_balance_warning(reader: Reader, account: Address, project: Store
     if not project.max_reward or stage.is_final or stage in (Stage.VERIFYING, Stage.REFUNDABLE):
         return ""
     view, has_claimed = AccountView(reader.rpc, account), stage.is_bond_at_risk
-    gas = Wei((TURN_GAS if has_claimed else CLAIM_GAS + TURN_GAS) * (await view.fetch_fees()).max_fee)
+    gas = await fetch_max_cost(reader.rpc, gas_costs.TURN, *([] if has_claimed else [gas_costs.CLAIM]))
     token, bond = await reader.tokens.fetch(project.token), Wei(0 if has_claimed else project.bond)
     balance = await view.fetch_balance()
     if project.token != COIN and (held := await fetch_token_balance(reader.rpc, project.token, account)) < bond:

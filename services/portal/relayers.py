@@ -95,7 +95,7 @@ class Relayers:
             _Relayer(
                 position,
                 public.rstrip("/"),
-                RelayerClient(url, deployment, True, TIMEOUT_SECONDS, is_internal=url != public),
+                RelayerClient(url, deployment, True, TIMEOUT_SECONDS, is_internal=url != public, may_wait=False),
             )
             for position, (public, url) in enumerate(urls)
         ]

@@ -1,11 +1,13 @@
 """Sends invited accounts' choices of entries to the contract. Only an account's latest choice is kept."""
 
+import asyncio
 from dataclasses import replace
 from typing import Final
 
 from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
+from services.relayer.policy import Purpose
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core import gas_costs
 from zarathustra.core.competition import NO_ADMISSION, Phase
@@ -18,6 +20,7 @@ from zarathustra.relaying.responses import LATER_CHOICE, Entry, EntryState
 from zarathustra.signing.join_codes import validate_admission
 
 CONFIRMATIONS: Final = 12  # blocks for which a registration is watched, in case a reorg removes it
+CHOICES_PER_ROUND: Final = 32  # of each competition; a round takes one block
 NOT_INVITED: Final = "this competition is by invitation: enter it with a join code from its host"
 CODE_USED: Final = "another account has used this join code"
 
@@ -101,18 +104,37 @@ class Choices:
         return {entry.commitment for entry in entries if entry.state is not EntryState.MISSED}
 
     async def send_queued(self, snapshot: Snapshot, bonds: Bonds) -> None:
-        for request, _ in self._list_watched(snapshot, EntryState.QUEUED):
-            is_on_chain = await self._is_on_chain(snapshot, request)
-            if not is_on_chain and (failure := await self._send(snapshot, request, bonds)):
-                self._set_state(snapshot, request, EntryState.MISSED, None, failure)
-            else:
-                block = (await self._context.chain.fetch_head()).number
-                self._set_state(snapshot, request, EntryState.REGISTERED, block + CONFIRMATIONS)
+        """Send a competition's oldest choices together, so that they share a block."""
+        if not (queued := self._list_watched(snapshot, EntryState.QUEUED)[:CHOICES_PER_ROUND]):
+            return
+        wallet = self._context.wallet
+        funds = await wallet.fetch_funds()
+        if snapshot.phase is Phase.REGISTRATION:
+            gas = bonds.require_unreserved_gas(funds, gas_costs.FIRST_CHOICE)
+            queued = queued[: gas // funds.schedule.compute_gas(gas_costs.FIRST_CHOICE)]
+        cost = funds.compute_cost(gas_costs.FIRST_CHOICE)
+        sending = [
+            self._deliver(snapshot, request, wallet.choose_purpose(snapshot.project_id, count * cost))
+            for count, (request, _) in enumerate(queued, 1)
+        ]
+        for error in await asyncio.gather(*sending, return_exceptions=True):  # none may outlive the round
+            if error is not None:
+                raise error
+
+    async def _deliver(self, snapshot: Snapshot, request: ChoiceRequest, purpose: Purpose) -> None:
+        is_on_chain = await self._is_on_chain(snapshot, request)
+        if not is_on_chain and (failure := await self._send(snapshot, request, purpose)):
+            self._set_state(snapshot, request, EntryState.MISSED, None, failure)
+        else:
+            block = (await self._context.chain.fetch_head()).number
+            self._set_state(snapshot, request, EntryState.REGISTERED, block + CONFIRMATIONS)
 
     async def requeue_removed(self, snapshot: Snapshot) -> None:
         """Queue the recent choices that a reorg has removed."""
-        for request, check_at in self._list_watched(snapshot, EntryState.REGISTERED):
-            if not await self._is_on_chain(snapshot, request):
+        recent = self._list_watched(snapshot, EntryState.REGISTERED)
+        found = await asyncio.gather(*(self._is_on_chain(snapshot, request) for request, _ in recent))
+        for (request, check_at), is_on_chain in zip(recent, found, strict=True):
+            if not is_on_chain:
                 self._set_state(snapshot, request, EntryState.QUEUED, 0)
             elif check_at <= snapshot.block:
                 self._set_state(snapshot, request, EntryState.REGISTERED, None)
@@ -134,15 +156,12 @@ class Choices:
         current = await self._holdout.fetch_choice(snapshot.project_id, request.account)
         return current.sequence >= request.choice.sequence
 
-    async def _send(self, snapshot: Snapshot, request: ChoiceRequest, bonds: Bonds) -> str:
+    async def _send(self, snapshot: Snapshot, request: ChoiceRequest, purpose: Purpose) -> str:
         """Send a choice. Return why the contract does not take it, or an empty string."""
         if snapshot.phase is not Phase.REGISTRATION:
             return "the deadline has passed"
         project_id, wallet, choice = snapshot.project_id, self._context.wallet, request.choice
         holdout = require_holdout(self._context.chain.deployment, project_id)
-        funds = await wallet.fetch_funds()
-        bonds.require_unreserved_gas(funds, gas_costs.FIRST_CHOICE)
-        purpose = wallet.choose_purpose(project_id, funds.compute_cost(gas_costs.FIRST_CHOICE))
         signed = request.account, choice.commitments, choice.sequence, request.signature
         try:
             await wallet.send(

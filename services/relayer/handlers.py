@@ -344,7 +344,8 @@ def build_middleware(relayer: Relayer) -> Middleware:
         if not request.path.startswith(API):
             return await handler(request)
         try:
-            if not request.path.startswith(UPLOADS_PATH):  # blocks are limited by their bytes
+            # Blocks are limited by their bytes. A browser would report a refused preflight as an outage.
+            if request.method != "OPTIONS" and not request.path.startswith(UPLOADS_PATH):
                 requests.take(name_client(request, settings.client_address_header))
             response = web.Response(status=204) if request.method == "OPTIONS" else await handler(request)
         except (Invalid, Retry) as error:

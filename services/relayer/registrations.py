@@ -9,7 +9,7 @@ from sqlite3 import Row
 from typing import Final
 
 from services.relayer.bonds import Bonds
-from services.relayer.choices import CONFIRMATIONS, NOT_INVITED, Choices
+from services.relayer.choices import CHOICES_PER_ROUND, CONFIRMATIONS, NOT_INVITED, Choices
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import Purpose, decline, find_budget_objection
@@ -26,7 +26,7 @@ from zarathustra.relaying.responses import Entry, EntryState
 
 MAX_BATCH: Final = 200
 MAX_BATCH_COST: Final = 10**18 // 2  # geth rejects fees above 1 ETH, and the gas margin and fee bumps need room
-CHOICE_SECONDS: Final = 15  # each choice needs a transaction, and so a block, of its own
+ROUND_SECONDS: Final = 24  # one block for all competitions' registrations, and one for a claim or reveal in between
 PRICE_MARGIN_PERCENT: Final = 125  # gas may get more expensive while an entry waits
 
 
@@ -120,10 +120,16 @@ class Registrations:
         query = "SELECT count(DISTINCT account) FROM entries WHERE project = ? AND account != ?"
         if self._database.read_value(query, snapshot.project_id, account) >= self._settings.entries_per_competition:
             return f"the relayer has registered its {self._settings.entries_per_competition:,} entrants here"
-        choices = self._database.read_value("SELECT count(*) FROM choices WHERE state = 'queued'")
-        if snapshot.competition.slots and closes_at - snapshot.now < choices * CHOICE_SECONDS:
-            return "the relayer has more choices in its queue than it can send before the deadline"
+        if closes_at - snapshot.now < self._count_rounds_ahead(snapshot, funds) * ROUND_SECONDS:
+            return "the relayer has more entries in its queue than it can send before the deadline"
         return self._find_gas_objection(snapshot, funds)
+
+    def _count_rounds_ahead(self, snapshot: Snapshot, funds: Funds) -> int:
+        """Return the rounds that a new entry must wait. Each round serves every competition, so only its own count."""
+        is_invited = snapshot.competition.slots > 0
+        table, size = ("choices", CHOICES_PER_ROUND) if is_invited else ("entries", _fit_batch(funds, MAX_BATCH_COST))
+        query = f"SELECT count(*) FROM {table} WHERE project = ? AND state = 'queued'"  # noqa: S608
+        return int(self._database.read_value(query, snapshot.project_id)) // size
 
     def _find_gas_objection(self, snapshot: Snapshot, funds: Funds) -> str:
         """Return why the gas does not cover one more entry besides the queued ones, which have been promised."""
@@ -183,7 +189,7 @@ class Registrations:
         project_id, wallet = snapshot.project_id, self._context.wallet
         funds = await wallet.fetch_funds()
         available = min(self._bonds.require_unreserved_gas(funds, BATCH, REGISTRATION) * funds.price, MAX_BATCH_COST)
-        rows = rows[: max(1, (available - funds.compute_cost(BATCH)) // funds.compute_cost(REGISTRATION))]
+        rows = rows[: _fit_batch(funds, available)]
         holdout = require_holdout(self._context.chain.deployment, project_id)
         arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
         purpose = wallet.choose_purpose(project_id, _compute_cost(funds, len(rows)))
@@ -215,6 +221,11 @@ class Registrations:
                     "UPDATE entries SET state = ?, check_at_block = ? WHERE (project, account, commitment) = (?, ?, ?)",
                     *(state, check_at, snapshot.project_id, row["account"], row["commitment"]),
                 )
+
+
+def _fit_batch(funds: Funds, max_cost: int) -> int:
+    """Return how many entries one batch can have at this cost."""
+    return max(1, min(MAX_BATCH, (max_cost - funds.compute_cost(BATCH)) // funds.compute_cost(REGISTRATION)))
 
 
 def _compute_cost(funds: Funds, entries: int) -> int:

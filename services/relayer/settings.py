@@ -71,7 +71,7 @@ class Settings(DenylistSettings):
     )
 
     http_listen: str = setting("address for entrants, health and `/metrics`", default="127.0.0.1:9111")
-    requests_per_minute: int = setting("maximum requests per IP address and minute", default=300)
+    requests_per_minute: int = setting("maximum requests per IP address and minute; a class shares one", default=3_000)
     client_address_header: str | None = setting(
         "header in which your reverse proxy passes the client's IP address", default=None
     )

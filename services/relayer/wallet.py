@@ -1,4 +1,4 @@
-"""Sends the relayer's transactions, one at a time, and records what they cost.
+"""Sends the relayer's transactions, and records what they cost.
 
 Before each broadcast, the most that the transaction can cost is saved under its nonce. The receipt then lowers that to
 the real cost. A crash can therefore overstate the spending, but never understate it.
@@ -6,12 +6,14 @@ the real cost. A crash can therefore overstate the spending, but never understat
 
 import asyncio
 from contextlib import suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NamedTuple
 
 from services.relayer.database import Database
 from services.relayer.policy import Purpose, Spending
+from services.relayer.turns import Turns
 from zarathustra.chain.abi import Contract, encode_call
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_field, parse_quantity
@@ -59,6 +61,9 @@ class _Order:
     nonce: int | None = None
 
 
+_ORDER: Final = ContextVar[_Order]("order")  # of the current task
+
+
 class Wallet:
     """The relayer's account. Nothing else may send from its key."""
 
@@ -80,14 +85,13 @@ class Wallet:
         self._runtime = runtime
         self.max_price = max_price
         max_fee = Wei(DUTY_PRICE_FACTOR * max_price)
-        self._open_sender = partial(
+        open_sender = partial(
             Sender, rpc, key.reveal(), chain_id=chain_id, on_intent=self._charge, poll_s=poll_seconds, max_fee=max_fee
         )
-        self._sender = self._open_sender()
+        self._sender = open_sender()
         self.address = self._sender.address
         self._view = AccountView(rpc, self.address)
-        self._lock = asyncio.Lock()
-        self._order: _Order | None = None
+        self._turns = Turns(open_sender)
         self._sent = runtime.metrics.counter("transactions", "Successful transactions", ["function"])
 
     async def fetch_funds(self) -> Funds:
@@ -181,12 +185,12 @@ class Wallet:
         # Entrants' wallets and receivers can be contracts, whose code would run at the relayer's expense.
         limit = None if purpose is Purpose.DUTY or function == "registerMany" else FOREIGN_GAS_CAP
         capped = Transaction(transaction.to, transaction.data, transaction.value, max_gas=limit)
-        async with self._lock:
-            order = self._order = _Order(project_id, purpose)
+        order = _Order(project_id, purpose)
+        _ORDER.set(order)
+        async with self._turns.share() if purpose.is_registration else self._turns.take() as sender:
             try:
                 async with asyncio.timeout(SEND_SECONDS):
-                    # A new sender reads its nonce from the chain, so the key's owner can use it in between.
-                    receipt = (await self._open_sender().send(capped, may_restart=False)).receipt
+                    receipt = (await sender.send(capped, may_restart=False)).receipt
             except TimeoutError as error:
                 raise Retry(Reason.RPC_TIMEOUT, "the transaction was not mined in time", function=function) from error
             except Invalid as error:
@@ -202,9 +206,7 @@ class Wallet:
 
     async def _charge(self, intent: Intent) -> None:
         """Check and record the cost of a signed transaction, before each broadcast and each increase of its fees."""
-        order = self._order
-        if order is None:
-            raise RuntimeError("only the wallet sends from its key")
+        order = _ORDER.get()
         if order.purpose.is_registration and intent.fees.max_fee > self.max_price:
             raise Retry(Reason.GAS_CAP, TOO_EXPENSIVE)
         order.nonce = intent.nonce

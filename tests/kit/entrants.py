@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, TypeVar
 
-from tests.kit.chain.competition import ENTRANTS, Contest
+from tests.kit.chain.competition import Contest
 from tests.kit.relayer import RunningRelayer
 from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, choose_payer, enter_competition
@@ -35,7 +35,7 @@ class Entrants:
         client = self.contest.entrant(number)
         local = {"rpc_urls": ("http://127.0.0.1",), "ipfs_api_url": "", "relayers": tuple(self.urls)}
         reader = replace(client.reader, network=replace(client.reader.network, **local))
-        key = ENTRANTS[number]
+        key = self.contest.keys[number]
         return replace(client, reader=reader, sign=partial(sign_digest, key), derive_salt=partial(derive_salt, key))
 
     async def fund(self, number: int, amount: int) -> None:

@@ -30,7 +30,6 @@ from zarathustra.relaying.responses import (
     AccountStatus,
     Baseline,
     Board,
-    BoardRow,
     Entered,
     Entry,
     History,
@@ -53,8 +52,7 @@ TIMEOUT_SECONDS: Final = 30.0  # in addition to the time for transferring a file
 BYTES_PER_SECOND: Final = 1 << 17  # the relayer aborts slower downloads
 MAX_DETAIL: Final = 400  # characters of the relayer's text
 WITHDRAWAL_SECONDS: Final = 365 * 86_400  # a withdrawal may be signed long before the prize is paid
-DOWNLOAD_ATTEMPTS: Final = 4
-RATE_WINDOW_SECONDS: Final = 20.0
+RATE_LIMIT_DELAYS: Final = (1, 4, 15, 20, 25)  # seconds; together they outlast the window of a minute
 
 Sign = Callable[[Digest], EcdsaSignature]
 
@@ -78,6 +76,7 @@ class RelayerClient:
     may_be_local: bool = False
     timeout_seconds: float = TIMEOUT_SECONDS
     is_internal: bool = False  # the URL is an internal one from our own settings, so it may lead to a private address
+    may_wait: bool = True  # for the end of a rate limit
 
     async def fetch_info(self) -> RelayerInfo:
         """Return the relayer's address and its competitions. Raises Invalid(RELAYER_DECLINED) on another chain."""
@@ -154,7 +153,8 @@ class RelayerClient:
         """
         digests, rows = await self.fetch_digests(), []
         for row in {row.account: row for row in board.rows}.values():
-            file = await self._download_predictions(project_id, row, split.max_file_bytes)
+            path = f"projects/{project_id}/predictions/0x{row.account.hex()}"
+            file = await self.request("GET", path, max_bytes=split.max_file_bytes)
             require_signer(row.account, digests.predictions(project_id, keccak(file)), row.signature)
             rows.append(replace(row, score=await asyncio.to_thread(split.score, file), file_hash=keccak(file)))
         return replace(board, split_rows=split.rows, rows=rank_board(rows))
@@ -180,7 +180,19 @@ class RelayerClient:
     async def request(
         self, method: str, path: str, *, body: bytes = b"", header: str = "", max_bytes: int = MAX_JSON_BYTES
     ) -> bytes:
-        """Send a request, and return the body of a successful response. A large `body` goes block by block."""
+        """Send a request, and return the body of a successful response. Wait if the relayer limits the rate."""
+        send = partial(self._request_once, method, path, body, header, max_bytes)
+        for delay in RATE_LIMIT_DELAYS if self.may_wait else ():
+            try:
+                return await send()
+            except Retry as error:
+                if error.details.get("status") != 429:
+                    raise
+            await asyncio.sleep(delay)
+        return await send()
+
+    async def _request_once(self, method: str, path: str, body: bytes, header: str, max_bytes: int) -> bytes:
+        """Send a request. A large `body` goes block by block."""
         downloaded = 0 if max_bytes == MAX_JSON_BYTES else max_bytes
         seconds = self.timeout_seconds + compute_body_seconds(len(body)) + downloaded / BYTES_PER_SECOND
         path, headers = f"/v1/{path}", {MESSAGE_HEADER: header} if header else {}
@@ -218,18 +230,6 @@ class RelayerClient:
             text = f"the relayer cannot respond now: {_clean(problem.message)}"
             return Retry(Reason.RELAYER_FAILED, text, relayer=self.url, status=status)
         return Invalid(reason, _clean(problem.message), relayer=self.url)
-
-    async def _download_predictions(self, project_id: ProjectId, row: BoardRow, max_bytes: int) -> bytes:
-        """Download one file of a long series, and wait for the next window if that exceeds the rate limit."""
-        path = f"projects/{project_id}/predictions/0x{row.account.hex()}"
-        for _ in range(DOWNLOAD_ATTEMPTS):
-            try:
-                return await self.request("GET", path, max_bytes=max_bytes)
-            except Retry as error:
-                if error.details.get("status") != 429:
-                    raise
-                await asyncio.sleep(RATE_WINDOW_SECONDS)
-        return await self.request("GET", path, max_bytes=max_bytes)
 
 
 @dataclass(frozen=True)

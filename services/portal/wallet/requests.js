@@ -12,9 +12,22 @@ const MAX_PARALLEL = 6;
 const MAX_COPIES = 3; // stops a server from asking for the same blocks forever
 const NO_ROUTE = [404, 405];
 const OUTAGES = [undefined, 429, 502, 503, 504];
+const RATE_LIMIT_DELAYS = [1, 4, 15, 20, 25]; // seconds; together they outlast the window of a minute
 
 // An error has the response's `status` and the server's `reason`, if there are any.
-export async function fetchJson(url, { signal, ...options } = {}) {
+export async function fetchJson(url, options = {}) {
+  for (const delay of RATE_LIMIT_DELAYS) {
+    try {
+      return await fetchOnce(url, options);
+    } catch (error) {
+      if (error.status !== 429) throw error;
+    }
+    await sleep(delay * 1_000);
+  }
+  return fetchOnce(url, options);
+}
+
+async function fetchOnce(url, { signal, ...options }) {
   const { host } = new URL(url, location);
   const timeout = AbortSignal.timeout(Math.ceil(REQUEST_MS + (options.body?.size ?? 0) / WHOLE_BYTES_PER_MS));
   let response;

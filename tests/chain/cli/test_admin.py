@@ -231,9 +231,9 @@ def test_deploy_with_a_timelock_writes_files_that_match_the_chain(bare: Shell) -
     assert network.engines == ("float32",)
     record = load_record(bare.folder / "deployment.json")
     assert bare.record == record
-    assert record.deployed_at == 1
+    assert record.deployed_at == 2  # after its factory
     assert record.parameters.min_stake == 2 * ETHER
-    assert ended.out.startswith("Timelock ")
+    assert ended.out.startswith("DeploymentFactory ")
     assert all(format_address(address) in ended.out for address in record.addresses.values())
     assert f"GUARDIAN        {hex_of(GUARDIAN)}" in ended.out
 

@@ -15,9 +15,11 @@ from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_accoun
 from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.restaking.deploy import _validate_delay
-from zarathustra.cli.errors import FAILED
+from zarathustra.chain.sending.transactions import Mined, Sender, Transaction
+from zarathustra.cli.errors import FAILED, TRY_LATER
 from zarathustra.cli.operator.checks import CHECKS
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
 from zarathustra.sdk.network.config import load_network_file
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.telemetry.metrics import Metrics
@@ -65,6 +67,32 @@ def test_deploy_with_an_invalid_config_table_gives_the_cause_and_sends_nothing(f
     for line, changes, message in cases:
         assert message in str(folder.deploy(f'admin = "{ADMIN}"', line, status=FAILED, **changes))
     assert count_transactions(folder, 0) == before
+
+
+@pytest.mark.parametrize(
+    "admin",
+    [
+        pytest.param(f'admin = "{ADMIN}"', id="account", marks=pytest.mark.slow),
+        pytest.param(f'[timelock]\ndelay_s = 60\nproposers = ["{ADMIN}"]\nexecutors = ["{ADMIN}"]', id="timelock"),
+    ],
+)
+def test_deploy_that_loses_the_receipts_for_its_adapter_pays_nothing_twice(
+    folder: Folder, admin: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def lose_receipt(sender: Sender, transaction: Transaction, **options: Any) -> Mined:
+        mined = await send(sender, transaction, **options)
+        if count_transactions(folder, 0) > before_adapter:
+            raise Retry(Reason.RPC_UNREACHABLE, "the connection is lost")
+        return mined
+
+    send, before_adapter = Sender.send, count_transactions(folder, 0) + 10 + ("timelock" in admin)
+    monkeypatch.setattr(Sender, "send", lose_receipt)
+    (folder.path / "deployment.json").unlink(missing_ok=True)
+    for _ in ("factory", "adapter", "stake source"):
+        folder.deploy(admin, status=TRY_LATER)
+        assert not (folder.path / "deployment.json").exists()
+    assert folder.deploy(admin)["eigenlayer"]["is_stake_source"] == ("timelock" not in admin)
+    assert count_transactions(folder, 0) == before_adapter + 3
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ class Release:
     reveals_in_turn: bool  # a model is revealed only when it is first in the queue, which opens its task
     takes_unfinished: bool  # operators can certify that a task could not be finished
     has_exact_operators: bool = True  # all operators that can serve this release have the `exact` engine
+    has_unbounded_gates: bool = False  # a gate gets all of the gas of `advance`
     has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
     protects_contributors: bool = False  # overtaken submissions risk one fee; its market has `forfeit` and `extend`
     has_guarantees: bool = False  # its Holdout has version 2 competitions, and its market has signed withdrawals
@@ -56,8 +57,11 @@ SECOND: Final = Release(
     has_resolver_role=True,
     reveals_in_turn=True,
     takes_unfinished=True,
+    has_unbounded_gates=True,
 )
-THIRD: Final = replace(SECOND, name="0.3.0", folder="0.3.0", has_holdout=True, protects_contributors=True)
+THIRD: Final = replace(
+    SECOND, name="0.3.0", folder="0.3.0", has_unbounded_gates=False, has_holdout=True, protects_contributors=True
+)
 FOURTH: Final = replace(THIRD, name="0.4.0", folder="0.4.0", has_guarantees=True, has_separate_desk=True)
 FIFTH: Final = replace(FOURTH, name="0.5.0", folder="0.5.0", has_payer_claims=True, has_invitations=True)
 # The release that new deployments use.

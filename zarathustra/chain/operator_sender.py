@@ -154,7 +154,7 @@ class ChainTaskSender:
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
         """Send the transaction that moves a project's submission queue forward. Return None if no step is due.
 
-        If `max_steps` steps need more than FOREIGN_GAS_CAP, fewer are taken. Raises Invalid(GAS_CAP) if a single step
+        If `max_steps` steps need more than the gas cap, fewer are taken. Raises Invalid(GAS_CAP) if a single step
         needs more, and Invalid(NO_EFFECT) if the transaction achieved nothing.
         """
         market = self._market_of(project_id)
@@ -166,8 +166,10 @@ class ChainTaskSender:
         if steps == 0:
             return None
         contract = self._deployment.get_market(project_id)
+        # With an unbounded gate, any owner could make keepers pay the whole cap for each cheap commit.
+        cap = KEEPER_CALL if self._deployment.get_release(project_id).has_unbounded_gates else FOREIGN_GAS_CAP
         try:
-            mined = await _send_capped(self._sender, contract, "advance", project_id, max_steps)
+            mined = await _send_capped(self._sender, contract, "advance", project_id, max_steps, gas=cap)
         except Invalid as error:
             if error.reason is not Reason.GAS_CAP or max_steps == 1:
                 raise

@@ -16,7 +16,7 @@ from zarathustra.core.types import Address, ProjectId
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-MAX_KEEPER_GAS = OSAKA.compute_gas(KEEPER_CALL)  # for a call whose simulation is cheap
+MAX_KEEPER_GAS = OSAKA.compute_gas(KEEPER_CALL)
 HOSTILE = Address(b"\x6a" * 20)
 BURNING = "0xfe"
 # Returns 1 if the gas price is 0, as in a simulation, or else burns all gas.

@@ -35,7 +35,7 @@ def test_limit_follows_a_small_prize_in_ether_or_the_owner() -> None:
     assert "may not be free" in choose(1, max_price="0").describe()
 
 
-@pytest.mark.parametrize(("gwei", "entrants"), [(1, 100), (5, 55), (10, 23), (20, 7), (30, 1), (35, 0)])
+@pytest.mark.parametrize(("gwei", "entrants"), [(1, 100), (5, 52), (10, 22), (20, 6), (30, 1), (35, 0)])
 def test_default_limit_buys_fewer_entrants_when_gas_is_expensive(gwei: int, entrants: int) -> None:
     first, full = (
         estimate_needs(one, OSAKA, service_fee=CENT, fee_per_gib=CENT // 10).compute_price(gwei * 10**9)

@@ -68,6 +68,7 @@ class About:
     margin: Annotated[Score | None, Meta(description="An estimate of the margin for luck in a proven gain.")] = None
     release_key: Annotated[bytes | None, Meta(description="The public key to which entries are encrypted.")] = None
     announcement_cid: Annotated[CidText | None, Meta(description="The text of the latest announcement.")] = None
+    counts_best: Annotated[bool, Meta(description="Whether an account's best public score counts by default.")] = False
 
 
 @dataclass(frozen=True)

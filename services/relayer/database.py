@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from services.relayer.policy import Usage, compute_room, decline
 from services.relayer.reservations import Reservations
-from services.relayer.schema import AFTER_UPGRADE, BEFORE_UPGRADE, REWORD_PROBLEMS, SCHEMA, VERSION
+from services.relayer.schema import REWORD_PROBLEMS, SCHEMA, UPGRADES, VERSION
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
@@ -49,7 +49,7 @@ class Database:
         if version and self.read_value("SELECT value FROM identity") not in (None, identity):
             self.close()
             raise Invalid(Reason.BAD_SETTING, "the database in DATA_DIR belongs to another key or network")
-        script = BEFORE_UPGRADE + SCHEMA + AFTER_UPGRADE if version == 1 else SCHEMA + REWORD_PROBLEMS
+        script = UPGRADES.get(version, SCHEMA) + REWORD_PROBLEMS
         with self._connection:
             self._connection.executescript(f"BEGIN; {script} PRAGMA user_version = {VERSION};")
             if version == 1:

@@ -2,8 +2,8 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
-from dataclasses import asdict
+from contextlib import asynccontextmanager, suppress
+from dataclasses import asdict, replace
 from functools import partial
 from typing import Final, TypeVar
 
@@ -13,7 +13,9 @@ from aiohttp.typedefs import Handler, Middleware
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Reserve
 from services.relayer.intake import QUOTA_BYTES
+from services.relayer.joins import accept_join
 from services.relayer.relayer import Relayer
+from services.relayer.signatures import verify_choice
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
@@ -85,6 +87,8 @@ class Api:
             web.post("/v1/quotes", self.on_quote),
             web.get(project, self.on_offer),
             web.post(f"{project}/payments", self.on_payment),
+            web.post(f"{project}/joins", self.on_join),
+            web.post(f"{project}/picks", self.on_picks),
             web.post(f"{project}/choices", self.on_choice),
             web.post(f"{project}/entries", self.on_registration),
             web.get(f"{project}/accounts/{{account}}", self.on_status),
@@ -127,9 +131,21 @@ class Api:
         await self._relayer.payments.accept(await self._fetch_unlisted(request), message)
         return await self.on_offer(request)
 
+    async def on_join(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.JoinRequest, request)
+        await accept_join(self._context, await self._fetch_unlisted(request), message)
+        return _respond({})
+
+    async def on_picks(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.PicksRequest, request)
+        self._relayer.counting.accept_picks(await self._fetch(request), message)
+        return _respond({})
+
     async def on_choice(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.ChoiceRequest, request)
-        await self._relayer.registrations.accept_choice(await self._fetch_unlisted(request), message)
+        snapshot = await self._fetch_unlisted(request)
+        verify_choice(self._context, snapshot.project_id, message)
+        await self._relayer.registrations.accept_choice(snapshot, message)
         return _respond({})
 
     async def on_registration(self, request: web.Request) -> web.Response:
@@ -145,11 +161,18 @@ class Api:
         entries = await self._relayer.list_entries(snapshot, account)
         nonce = await self._context.chain.fetch_withdrawal_nonce(snapshot, account)
         withdrawal = await self._relayer.withdrawals.fetch_state(snapshot, account)
-        return _respond(AccountStatus(entries, snapshot.params.token, nonce, *withdrawal))
+        status = AccountStatus(entries, snapshot.params.token, nonce, *withdrawal)
+        await self._update_board(snapshot, account)
+        relayer, key = self._relayer, (snapshot.project_id, account)
+        status = replace(status, picks=relayer.counting.find_picks(*key), place=relayer.leaderboards.find_place(*key))
+        choice = relayer.registrations.choices.find(*key)
+        return _respond(replace(status, choice_sequence=choice.choice.sequence if choice else 0))
 
     async def on_note(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.NoteRequest, request)
-        await self._relayer.histories.accept(await self._fetch_unlisted(request), message, self._name(request))
+        snapshot = await self._fetch_unlisted(request)
+        await self._relayer.histories.accept(snapshot, message, self._name(request))
+        await self._update_board(snapshot, message.account)
         return _respond({})
 
     async def on_entered(self, request: web.Request) -> web.Response:
@@ -201,10 +224,9 @@ class Api:
         return response
 
     async def on_board(self, request: web.Request) -> web.Response:
-        async def build(snapshot: Snapshot) -> object:
-            return self._relayer.leaderboards.get_board(snapshot)
-
-        return await self._respond_cached("board", await self._fetch_unlisted(request), build)
+        return await self._respond_cached(
+            "board", await self._fetch_unlisted(request), self._relayer.leaderboards.fetch_board
+        )
 
     async def on_ranking(self, request: web.Request) -> web.Response:
         return await self._respond_cached(
@@ -222,7 +244,9 @@ class Api:
         message = _read_header(messages.EncryptedRequest, request)
         receive = partial(self._receive, request)
         snapshot = await self._fetch(request)
-        return _respond(await self._relayer.intake.accept_encrypted(snapshot, message, receive, self._name(request)))
+        entry = await self._relayer.intake.accept_encrypted(snapshot, message, receive, self._name(request))
+        await self._update_board(snapshot, message.account)
+        return _respond(entry)
 
     async def on_payee(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.PayeeRequest, request)
@@ -277,6 +301,10 @@ class Api:
         is_confirmed = await read_within(BODY_SECONDS, request.read) == b"action=confirm"
         self._relayer.subscriptions.set_confirmed(request.match_info["token"], is_confirmed=is_confirmed)
         return _show_page("<p>Your address is confirmed.</p>" if is_confirmed else "<p>Your address is deleted.</p>")
+
+    async def _update_board(self, snapshot: Snapshot, account: Address) -> None:
+        with suppress(Retry):  # the next request for the leaderboard catches up
+            await self._relayer.leaderboards.rows.update(snapshot, account)
 
     def _name(self, request: web.Request) -> str:
         return name_client(request, self._context.settings.client_address_header)

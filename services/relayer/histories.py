@@ -11,6 +11,7 @@ from typing import Final
 
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
+from services.relayer.counting import Counting
 from services.relayer.leaderboards import UPLOADS_PER_ROW
 from services.relayer.models import Models
 from services.relayer.names import validate_time
@@ -28,7 +29,14 @@ PAIRING_SECONDS: Final = 900  # from a registration to its predictions
 MAX_LISTED_BYTES: Final = 6 << 20  # about 10,000 entries; a portal accepts 8 MiB
 BY_ACTIVITY: Final = """SELECT account FROM (
     SELECT account, time FROM uploads WHERE project = ?1 UNION ALL SELECT account, time FROM notes WHERE project = ?1
+    UNION ALL SELECT account, stored_at FROM models WHERE project = ?1
     UNION ALL SELECT account, queued_at FROM entries WHERE project = ?1) GROUP BY account ORDER BY max(time) DESC"""
+FIRST_SEEN: Final = """SELECT commitment, CAST(min(time) AS INTEGER) FROM (
+    SELECT project, account, commitment, time, rowid AS position FROM links
+    UNION ALL SELECT project, account, commitment, time, rowid FROM notes
+    UNION ALL SELECT project, account, commitment, queued_at, rowid FROM entries
+    UNION ALL SELECT project, account, commitment, stored_at, rowid FROM models WHERE stored_at
+    ) WHERE project = ? AND account = ? GROUP BY commitment ORDER BY 2, position"""
 ENTERED: Final = """SELECT project FROM competitions AS known
     WHERE EXISTS (SELECT 1 FROM notes WHERE project = known.project AND account = ?1)
     OR project IN (SELECT project FROM entrants WHERE account = ?1) ORDER BY project"""
@@ -37,7 +45,8 @@ ENTERED: Final = """SELECT project FROM competitions AS known
 class Histories:
     """The entries of all accounts."""
 
-    def __init__(self, context: Context, registrations: Registrations, models: Models) -> None:
+    def __init__(self, context: Context, registrations: Registrations, models: Models, counting: Counting) -> None:
+        self._counting = counting
         self._context = context
         self._database = context.database
         self._registrations = registrations
@@ -82,7 +91,7 @@ class Histories:
         if count >= UPLOADS_PER_ROW * self._context.settings.entries_per_competition:
             raise decline("the relayer takes no more notes in this competition")
         uploaded, linked = ({row["file_hash"] for row in self._select(one, *key)} for one in ("uploads", "notes"))
-        if request.file_hash in uploaded - linked:
+        if request.file_hash in uploaded - linked or self._models.find(*key, commitment):
             return
         if any(one.commitment == commitment for one in await self._registrations.list_entries(snapshot, key[1])):
             return
@@ -94,20 +103,21 @@ class Histories:
 
     def list_rows(self, project_id: ProjectId, account: Address) -> tuple[HistoryRow, ...]:
         """Return an account's latest entries, the oldest first. A private model has no score on the test set."""
-        uploads, notes, entries = (self._select(one, project_id, account) for one in ("uploads", "notes", "entries"))
-        scores, linked = {one["file_hash"]: one["score"] for one in uploads}, {one["file_hash"] for one in notes}
-        rows = {one["commitment"]: HistoryRow(account, one["commitment"], int(one["queued_at"])) for one in entries}
-        for one in notes:
-            row = rows.get(one["commitment"], HistoryRow(account, one["commitment"], one["time"]))
-            note = decode(NoteRequest, one["request"])
-            rows[row.commitment] = replace(row, public_score=scores.get(one["file_hash"]), note=note)
-        for model in self._models.select(project_id, "account = ? AND score IS NOT NULL", account):
-            if model.commitment in rows and not model.is_private:
-                rows[model.commitment] = replace(rows[model.commitment], test_score=model.score)
-        loose = [
-            HistoryRow(account, None, one["time"], one["score"]) for one in uploads if one["file_hash"] not in linked
+        key, counting = (project_id, account), self._counting
+        models = self._models.select(project_id, "account = ? ORDER BY sequence", account)
+        scores = {one.commitment: one.public_score for one in models} | counting.list_scores(*key)
+        finals = {one.commitment: one.score for one in models if not one.is_private}
+        notes = {one["commitment"]: decode(NoteRequest, one["request"]) for one in self._select("notes", *key)}
+        stored, picked, linked = counting.list_stored(*key), counting.list_picked(*key), counting.list_links(*key)
+        rows = [
+            HistoryRow(
+                account, one, time, scores.get(one), finals.get(one), notes.get(one), stored.get(one), one in picked
+            )
+            for one, time in self._database.read(FIRST_SEEN, *key)
         ]
-        return tuple(pair_uploads([*rows.values(), *loose])[-MAX_ENTRIES:])
+        loose = [one for one in self._select("uploads", *key) if one["file_hash"] not in linked.values()]
+        rows += [HistoryRow(account, None, one["time"], one["score"]) for one in loose]
+        return tuple(pair_uploads(rows)[-MAX_ENTRIES:])
 
     async def list_recent_rows(self, project_id: ProjectId) -> tuple[HistoryRow, ...]:
         """Return the entries of all accounts, or of the most recently active ones that fit into a response."""
@@ -137,7 +147,7 @@ def pair_uploads(rows: Iterable[HistoryRow]) -> list[HistoryRow]:
             index = waiting.pop()
             paired[index] = replace(paired[index], public_score=row.public_score)
             continue
-        if row.commitment is not None and row.note is None:
+        if row.commitment is not None and row.note is None and row.public_score is None:
             waiting.append(len(paired))
         paired.append(row)
     return paired

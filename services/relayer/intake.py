@@ -11,11 +11,15 @@ from services.relayer.bonds import Bonds
 from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota, ReceiveModel
+from services.relayer.counting import Counting
+from services.relayer.joins import fetch_is_invited
 from services.relayer.model import ACCEPTING, REPLACED, Model, describe_model
 from services.relayer.models import Models
-from services.relayer.policy import ENCRYPTED_PER_ACCOUNT, decline
+from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
 from services.relayer.reservations import Reservation
+from services.relayer.signatures import mark_upgraded, require_not_upgraded, verify_encrypted, verify_plain
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
@@ -35,6 +39,7 @@ from zarathustra.store.unixfs import compute_cid
 SENDER_BYTES: Final = 3  # too few to recover an IP address from
 QUOTA_BYTES: Final = 8 << 20  # a larger early model counts as several, so that one IP address cannot fill the disk
 QUOTA_SECONDS: Final = 60  # so does a slower one
+TERMS: Final = ("min_gain", "signature", "is_private", "work", "seconds", "sequence", "public_score")
 WRONG_FILE: Final = "the file is not the entry that was registered"
 
 
@@ -42,7 +47,13 @@ class Intake:
     """The uploads of models. Every limit is checked here, while the entrant can still go elsewhere."""
 
     def __init__(
-        self, context: Context, models: Models, bonds: Bonds, bookings: Bookings, registrations: Registrations
+        self,
+        context: Context,
+        models: Models,
+        bonds: Bonds,
+        bookings: Bookings,
+        registrations: Registrations,
+        counting: Counting,
     ) -> None:
         self._context = context
         self._chain = context.chain
@@ -52,6 +63,7 @@ class Intake:
         self._bonds = bonds
         self._bookings = bookings
         self._registrations = registrations
+        self._counting = counting
         self._quota = DailyQuota(
             context.settings.entries_per_client, f"entries of {QUOTA_BYTES >> 20} MiB and {QUOTA_SECONDS} seconds"
         )
@@ -60,6 +72,7 @@ class Intake:
         """Store a registered model with its salt and signed claim."""
         cid, salt = request.parameters_cid, request.salt
         commitment = self._context.digests.commitment(snapshot.project_id, request.account, cid, salt)
+        verify_plain(self._context, snapshot.project_id, request, commitment)
         model = replace(self._build(snapshot, request, commitment, request.signature, client), cid=cid, salt=salt)
         if self._update_known(model):
             return self._describe(snapshot, model)
@@ -77,19 +90,18 @@ class Intake:
     ) -> Entry:
         """Store a registered model that is encrypted to the release key. Only its size can be checked for now."""
         account, commitment, file_hash = request.account, request.commitment, request.file_hash
-        digest = self._context.digests.encrypted(
-            snapshot.project_id, commitment, file_hash, is_private=request.is_private
-        )
-        require_signer(account, digest, request.signature)
+        verify_encrypted(self._context, snapshot.project_id, request)
         if not 0 <= request.work < 1 << 63:
             raise Invalid(Reason.OUT_OF_RANGE, "work must be the entry's work per sample, or 0")
         model = replace(self._build(snapshot, request, commitment, request.claim_signature, client), work=request.work)
         model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
+        model = replace(model, public_score=request.public_score if request.sequence else None)
         if self._update_known(model):
             return self._describe(snapshot, model)
         architecture = await self._admit(snapshot, model)
         await self._save_public_key(snapshot)
-        if self._models.renew(model):
+        await self._counting.save_rule(snapshot)
+        if await self._renew(snapshot, model):
             return self._describe(snapshot, model)
         chosen = await self._registrations.choices.fetch_chosen(snapshot, account)
         reserve = partial(self._reserve, snapshot, model, chosen, client)
@@ -121,21 +133,60 @@ class Intake:
             is_private=request.is_private,
             sender=keccak(f"{project_id} {name_site(client)}".encode())[:SENDER_BYTES],
             file=f"models/{commitment.hex()}",
+            sequence=request.sequence,
+            stored_at=self._context.now,
         )
 
     def _update_known(self, model: Model) -> bool:
         """Apply a repeated upload's terms, and return True, if the relayer does not need the file again."""
-        known = self._models.find(*model.key)
-        if known is None or known.problem:
+        if not model.sequence:  # the account may have upgraded during this upload
+            require_not_upgraded(self._context, model.account)
+        if (known := self._models.find(*model.key)) is None:
+            return False
+        if model.is_encrypted and 0 < model.sequence < known.sequence:  # a replay
+            return True
+        if known.problem:
             return False
         # After the release, any other relayer can send the decrypted model. That must not cancel the booked copy.
         if known.is_encrypted and known.gain is None and known.is_early == model.is_early:
             return False
         if model.min_gain < known.min_gain:
             self._models.update(known, min_gain=model.min_gain, signature=model.signature)
-        if model.is_private is not None:
-            self._models.update(known, is_private=model.is_private)
+        if model.is_private is not None and not 0 < model.sequence <= known.sequence:
+            self._models.update(known, is_private=model.is_private, sequence=max(model.sequence, known.sequence))
+        self._mark_upgraded(model)
         return True
+
+    async def _renew(self, snapshot: Snapshot, model: Model) -> bool:
+        """Apply an upload's terms if its very file is already stored, and return whether it is."""
+        known = self._models.find(*model.key)
+        if known is None or known.problem or known.file != model.file:
+            return False
+        if not model.sequence:  # `work` is unsigned, and too little of it would void the entry
+            model = replace(model, work=model.work and known.work and max(model.work, known.work))
+        model = replace(model, seconds=known.seconds)
+        if model.work != known.work:
+            content = self._database.read_file(known.project, known.file)
+            model = replace(model, seconds=await self._bookings.estimate_seconds(snapshot, model, content))
+            self._bookings.validate(snapshot, model, None)
+        if not self._update_known(model):
+            values = vars(self._complete(model))
+            with self._database.transaction():
+                self._models.update(known, **{name: values[name] for name in TERMS})
+                self._mark_upgraded(model)
+        return True
+
+    def _complete(self, model: Model) -> Model:
+        """Fill in what a message leaves out. A client of 0.5.0 signs no sequence, so its upload is the latest."""
+        if known := self._models.find(*model.key):
+            score = known.public_score if model.public_score is None else model.public_score
+            model = replace(model, public_score=score, stored_at=known.stored_at)
+        query = "SELECT coalesce(max(sequence), 0) + 1 FROM models WHERE project = ? AND account = ?"
+        return replace(model, sequence=model.sequence or self._database.read_value(query, *model.key[:2]))
+
+    def _mark_upgraded(self, model: Model) -> None:
+        if model.sequence:
+            mark_upgraded(self._context, model.account)
 
     async def _admit(self, snapshot: Snapshot, model: Model) -> AnyArchitecture:
         """Return the project's architecture. Raises Invalid unless the relayer can see this entry through."""
@@ -147,7 +198,7 @@ class Intake:
         if objection := self._bonds.find_objection(snapshot):
             raise decline(objection)
         self._validate_limits(model)
-        await self._registrations.require_entry(snapshot, model.account, model.commitment)
+        await self._require_entry(snapshot, model)
         # After the release, the entry's status shows either obstacle at once, and the relayer keeps trying.
         if model.is_early and snapshot.has_prize:
             digest = self._context.digests.claim(model.project, model.commitment, model.min_gain)
@@ -157,6 +208,14 @@ class Intake:
         if snapshot.has_prize and isinstance(architecture, OpenArchitecture):
             await self._bookings.load_baseline(snapshot, architecture)
         return architecture
+
+    async def _require_entry(self, snapshot: Snapshot, model: Model) -> None:
+        """Raise Invalid unless an entry could count. An invited account uploads one before it chooses it."""
+        if self._counting.is_dropped(snapshot, model):
+            raise decline("this entry is not one of those that count, so only its author can claim with it")
+        may_be_chosen = snapshot.competition.slots and snapshot.phase is Phase.REGISTRATION
+        if not (may_be_chosen and await fetch_is_invited(self._context, snapshot, model.account)):
+            await self._registrations.require_entry(snapshot, model.account, model.commitment)
 
     async def _save_public_key(self, snapshot: Snapshot) -> None:
         """Keep the published release key, so that decrypting does not depend on the metadata staying available."""
@@ -179,7 +238,8 @@ class Intake:
         pending = sum(ceil(one.manifest.size / QUOTA_BYTES) for one in others if one.sender == sender)
         self._quota.validate(quota, pending + (ceil(manifest.size / QUOTA_BYTES) if model.is_early else 1))
         is_only = all((one.project, one.account) != model.key[:2] for one in others)  # two cannot replace one file
-        self._validate_room(model, manifest.size, self._find_replaced(model, chosen) if is_only else None)
+        dropped = self._counting.list_dropped(snapshot, self._complete(model), chosen) if is_only else []
+        self._validate_room(model, manifest.size, next(iter(dropped), None))
         lease = Lease(str(model.key))
         reservations.add(Reservation(*model.key, sender, manifest, lease))
         return lease
@@ -195,9 +255,12 @@ class Intake:
         if self._update_known(model):  # it was scored during the upload
             return self._describe(snapshot, model)
         self._validate_limits(model)
-        replaced = self._find_replaced(model, chosen)
+        dropped = self._counting.list_dropped(snapshot, row := self._complete(model), chosen)
+        replaced = next(iter(dropped), None)
         if reservation := self._database.reservations.find(model.key):
             reservation.lease.end()
+        if row in dropped and (known := self._models.find(*model.key)) and known.sequence == row.sequence:
+            return self._describe(snapshot, model)  # a replay must not use up its author's quota
         if reservation is None or reservation.manifest.size < len(content):
             self._validate_room(model, len(content), replaced)
         self._bookings.validate(snapshot, model, replaced)
@@ -205,21 +268,12 @@ class Intake:
         self._quota.take(snapshot.name_quota(model.account, client), units)
         with self._database.transaction():
             self._database.track(model.project)
-            if replaced:
-                self._database.delete_file(replaced.project, replaced.file)
-                self._models.update(replaced, file="", problem=REPLACED)
-            self._models.add(model, content)
+            self._models.add(row, content)
+            self._mark_upgraded(model)
+            for one in dropped:
+                self._database.delete_file(one.project, one.file)
+                self._models.update(one, file="", problem=REPLACED)
         return replace(self._describe(snapshot, model), replaced=replaced.commitment if replaced else None)
-
-    def _find_replaced(self, model: Model, chosen: set[bytes]) -> Model | None:
-        """Return the account's oldest encrypted model if it must make room. One that it has chosen never does."""
-        if not (model.is_encrypted and model.is_early):
-            return None
-        condition = "account = ? AND commitment != ? AND is_encrypted AND file != '' AND cid = '' ORDER BY rowid"
-        held = self._models.select(model.project, condition, model.account, model.commitment)
-        if len(held) < ENCRYPTED_PER_ACCOUNT:
-            return None
-        return next((one for one in held if one.commitment not in chosen), None)
 
     def _validate_limits(self, model: Model) -> None:
         """Raise Invalid(RELAYER_DECLINED) at a limit. Models that were left early cannot use up later ones' share."""

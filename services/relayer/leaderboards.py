@@ -1,15 +1,16 @@
 """The public leaderboard: takes the owner's labels, scores entrants' predictions, and publishes both after the release.
 
-Only an account's best predictions are kept.
+`BoardRows` decides which of an account's predictions it shows.
 """
 
 import asyncio
-from dataclasses import replace
 from typing import Final
 
+from services.relayer.board_rows import BoardRows, name_predictions
 from services.relayer.choices import NOT_INVITED
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota, Receive
+from services.relayer.joins import fetch_is_invited
 from services.relayer.policy import decline
 from services.relayer.wallet import DAY
 from zarathustra.core.bounded_dict import BoundedDict
@@ -23,19 +24,21 @@ from zarathustra.relaying.messages import PredictionsRequest, require_signer
 from zarathustra.relaying.precision import estimate_step, is_plausible
 from zarathustra.relaying.public_split import PublicSplit, build_public_split
 from zarathustra.relaying.ranking import rank_board
-from zarathustra.relaying.responses import Baseline, Board, BoardRow, Placement
+from zarathustra.relaying.responses import Baseline, Board, BoardPlace, BoardRow, Placement
 from zarathustra.relaying.shuffled import looks_shuffled
 from zarathustra.store.unixfs import compute_cid
 
 LABELS: Final = "labels"
 MAX_LOADED: Final = 8  # splits in memory
+LINKS_PER_FILE: Final = 20  # entries with the same predictions; a repeated file is free, so it could fill the table
 UPLOADS_PER_ROW: Final = 50  # on average; bounds the table of uploads
 
 
 class Leaderboards:
     """The public leaderboards of all competitions."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, rows: BoardRows) -> None:
+        self.rows = rows
         self._context = context
         self._database = context.database
         self._settings = context.settings
@@ -78,35 +81,42 @@ class Leaderboards:
                 )
 
     async def accept(self, snapshot: Snapshot, request: PredictionsRequest, receive: Receive, client: str) -> Placement:
-        """Score signed predictions, and return the account's place. A repeated file does not count again."""
-        project_id = snapshot.project_id
-        digest = self._context.digests.predictions(project_id, request.file_hash)
-        require_signer(request.account, digest, request.signature)
-        if snapshot.phase is not Phase.REGISTRATION:
-            raise Invalid(Reason.WRONG_PHASE, "the public leaderboard closed at the deadline")
-        holdout = self._context.chain.holdout
-        if snapshot.competition.slots and not (await holdout.fetch_choice(project_id, request.account)).sequence:
-            raise decline(NOT_INVITED)
+        """Score signed predictions, and return the account's place if they count. A repeated file is free."""
+        project_id, key = snapshot.project_id, (snapshot.project_id, request.account, request.file_hash)
+        await self._admit(snapshot, request)
         split, is_shuffled = await self._load_split(snapshot), False
         async with receive(split.max_file_bytes) as file:
-            score = self._database.read_value(
-                "SELECT score FROM uploads WHERE (project, account, file_hash) = (?, ?, ?)",
-                *(project_id, request.account, request.file_hash),
-            )
-            if score is None:
-                if keccak(file) != request.file_hash:
-                    raise Invalid(Reason.BAD_SIGNATURE, "the file's keccak is not the signed file_hash")
+            if keccak(file) != request.file_hash:
+                raise Invalid(Reason.BAD_SIGNATURE, "the file's keccak is not the signed file_hash")
+            query = "SELECT score FROM uploads WHERE (project, account, file_hash) = (?, ?, ?)"
+            if (score := self._database.read_value(query, *key)) is None:
                 self._validate_limits(project_id, request.account, len(file))
                 self._quota.take(snapshot.name_quota(request.account, client))
                 with self._seconds.time():
                     score = await asyncio.to_thread(split.score, file)
-                self._save(project_id, request, file, score)
                 is_shuffled = await asyncio.to_thread(looks_shuffled, split, file)
-        placement, baseline = self._place(project_id, request.account, score), self.get_baseline(project_id)
-        return replace(placement, looks_shuffled=is_shuffled, baseline=baseline, step=estimate_step(score, baseline))
+                self._validate_limits(project_id, request.account, len(file))  # concurrent uploads passed the first
+            self._save(project_id, request, file, score)
+        await self.rows.update(snapshot, request.account)
+        known, baseline = self.find_place(project_id, request.account), self.get_baseline(project_id)
+        place = self._place(project_id, request.account, max(score, known.best_score) if known else score)
+        left, step = self._count_uploads_left(project_id, request.account), estimate_step(score, baseline)
+        return Placement(score, place.best_score, place.place, place.entrants, left, is_shuffled, baseline, step)
 
-    def get_board(self, snapshot: Snapshot) -> Board:
+    async def _admit(self, snapshot: Snapshot, request: PredictionsRequest) -> None:
+        project_id, digests = snapshot.project_id, self._context.digests
+        require_signer(request.account, digests.predictions(project_id, request.file_hash), request.signature)
+        if link := request.entry:
+            digest = digests.link(project_id, link.commitment, request.file_hash, is_left=link.is_left)
+            require_signer(request.account, digest, link.signature)
+        if snapshot.phase is not Phase.REGISTRATION:
+            raise Invalid(Reason.WRONG_PHASE, "the public leaderboard closed at the deadline")
+        if snapshot.competition.slots and not await fetch_is_invited(self._context, snapshot, request.account):
+            raise decline(NOT_INVITED)
+
+    async def fetch_board(self, snapshot: Snapshot) -> Board:
         """Return a competition's leaderboard. Raises Invalid(NOT_FOUND) if the relayer does not keep it."""
+        await self.rows.update_all(snapshot)
         rows, baseline = self._require_rows(snapshot.project_id), self.get_baseline(snapshot.project_id)
         return Board(rows, snapshot.competition.is_released, self.list_rows(snapshot), baseline)
 
@@ -127,7 +137,8 @@ class Leaderboards:
         """Return an account's predictions, or the labels. Raises Invalid(WRONG_PHASE) while they are secret."""
         if not snapshot.competition.is_released:
             raise Invalid(Reason.WRONG_PHASE, "labels and predictions are published when the test set is released")
-        return self._database.read_file(snapshot.project_id, LABELS if account is None else _name_file(account))
+        name = name_predictions(account, self.rows.find_file_hash(snapshot.project_id, account)) if account else LABELS
+        return self._database.read_file(snapshot.project_id, name)
 
     def delete_files(self, project_id: ProjectId) -> None:
         """Delete a competition's labels and predictions. The scores stay, because they order the models' scoring."""
@@ -155,7 +166,7 @@ class Leaderboards:
         if not self._count_uploads_left(project_id, account):
             raise decline(f"the leaderboard takes {self._settings.predictions_per_day} uploads a day from an account")
         rows = self._database.read_value(
-            "SELECT count(*) FROM board WHERE project = ? AND account != ?", project_id, account
+            "SELECT count(DISTINCT account) FROM uploads WHERE project = ? AND account != ?", project_id, account
         )
         uploads = self._database.read_value("SELECT count(*) FROM uploads WHERE project = ?", project_id)
         if max(rows, uploads // UPLOADS_PER_ROW) >= self._settings.entries_per_competition:
@@ -170,32 +181,26 @@ class Leaderboards:
         return max(0, self._settings.predictions_per_day - used)
 
     def _save(self, project_id: ProjectId, request: PredictionsRequest, file: bytes, score: Micro) -> None:
-        account, now = request.account, self._context.now
-        self._validate_limits(project_id, account, len(file))  # concurrent uploads may have passed the first check
-        with self._database.transaction():
-            values = project_id, account, request.file_hash, score, now
-            self._database.write("INSERT OR IGNORE INTO uploads VALUES (?, ?, ?, ?, ?)", *values)
-            best = self._get_best_score(project_id, account)
-            if best is None or score > best:
-                self._database.write(
-                    "INSERT OR REPLACE INTO board VALUES (?, ?, ?, ?, ?, ?)",
-                    *(project_id, account, score, now, request.file_hash, request.signature),
-                )
-                self._database.write_file(project_id, _name_file(account), file)
+        """Store predictions as the account's latest, unless their file is still there, and link them to their entry."""
+        key, now, database = (project_id, request.account, request.file_hash), self._context.now, self._database
+        same = "(project, account, file_hash) = (?, ?, ?)"
+        known = database.read_row(f"SELECT * FROM uploads WHERE {same}", *key)  # noqa: S608
+        links = database.read_value(f"SELECT count(*) FROM links WHERE {same}", *key)  # noqa: S608
+        with database.transaction():
+            if not (known and known["signature"]):
+                values = score, known["time"] if known else now, request.signature
+                database.write("INSERT OR REPLACE INTO uploads VALUES (?, ?, ?, ?, ?, ?)", *key, *values)
+                database.write_file(project_id, name_predictions(*key[1:]), file)
+            if (link := request.entry) and links < LINKS_PER_FILE:
+                entry = request.account, link.commitment, request.file_hash, link.is_left, now
+                database.write("INSERT OR IGNORE INTO links VALUES (?, ?, ?, ?, ?, ?)", project_id, *entry)
 
-    def _get_best_score(self, project_id: ProjectId, account: Address) -> Micro | None:
+    def find_place(self, project_id: ProjectId, account: Address) -> BoardPlace | None:
         query = "SELECT score FROM board WHERE project = ? AND account = ?"
-        score: Micro | None = self._database.read_value(query, project_id, account)
-        return score
+        score = self._database.read_value(query, project_id, account)
+        return None if score is None else self._place(project_id, account, score)
 
-    def _place(self, project_id: ProjectId, account: Address, score: Micro) -> Placement:
-        best = self._get_best_score(project_id, account)
-        ((entrants, better),) = self._database.read(
-            "SELECT count(*), sum(score > ?) FROM board WHERE project = ?", best, project_id
-        )
-        left = self._count_uploads_left(project_id, account)
-        return Placement(score, score if best is None else best, better + 1, entrants, left)
-
-
-def _name_file(account: Address) -> str:
-    return f"predictions/{account.hex()}"
+    def _place(self, project_id: ProjectId, account: Address, score: Micro) -> BoardPlace:
+        query = "SELECT count(*), total(score > ?) FROM board WHERE project = ? AND account != ?"
+        ((others, better),) = self._database.read(query, score, project_id, account)
+        return BoardPlace(score, int(better) + 1, others + 1)

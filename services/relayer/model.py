@@ -1,6 +1,6 @@
 """An entrant's model at the relayer, and its status as a pure function of the chain."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from services.relayer.competitions import Snapshot
@@ -35,6 +35,8 @@ class Model:
         gain: None, like `score`, until it is scored.
         problem: Why this file will never be claimed.
         obstacle: Why it cannot be scored or claimed for now. The next of its `attempts` is at `retry_at`.
+        sequence: Orders an account's submissions. A message with a lower one changes nothing.
+        public_score: As its author has signed it, for a relayer that does not keep the leaderboard.
     """
 
     project: ProjectId
@@ -58,6 +60,9 @@ class Model:
     obstacle: str = ""
     attempts: int = 0
     retry_at: int = 0
+    sequence: int = 0
+    public_score: Micro | None = None
+    stored_at: int = 0
 
     @property
     def key(self) -> tuple[ProjectId, Address, bytes]:
@@ -80,7 +85,10 @@ def describe_model(snapshot: Snapshot, model: Model, relayer: Address) -> Entry:
     """Return a model's status. Anybody can ask for it, so it leaves out a private score."""
     state, detail = _describe_claims(snapshot, model, relayer) or _describe_unclaimed(snapshot, model)
     score, gain = (None, None) if model.is_private else (model.score, model.gain)
-    return Entry(model.commitment, state, detail, score, gain, needs_model=model.needs_resending)
+    entry = Entry(model.commitment, state, detail, score, gain, needs_model=model.needs_resending)
+    return replace(
+        entry, is_dropped=model.problem == REPLACED, sequence=model.sequence, public_score=model.public_score
+    )
 
 
 def _describe_claims(snapshot: Snapshot, model: Model, relayer: Address) -> tuple[EntryState, str] | None:

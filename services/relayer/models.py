@@ -59,15 +59,6 @@ class Models:
         statement = f"INSERT OR REPLACE INTO models ({', '.join(row)}) VALUES ({', '.join('?' * len(row))})"  # noqa: S608
         self._database.write(statement, *row.values())
 
-    def renew(self, model: Model) -> bool:
-        """Make a model the newest, with these terms, if its very file is already stored. Return whether it is."""
-        known = self.find(*model.key)
-        if known is None or known.problem or known.file != model.file:
-            return False
-        terms = {name: vars(model)[name] for name in ("min_gain", "signature", "is_private")}
-        self.update(known, rowid=self._database.read_value("SELECT max(rowid) + 1 FROM models"), **terms)
-        return True
-
     def update(self, model: Model, **changes: object) -> None:
         """Change a model's columns, unless an upload has replaced its file meanwhile."""
         columns = ", ".join(f"{name} = ?" for name in changes)

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from zarathustra.core import gas_costs
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition
+from zarathustra.core.competition.counting import RELAYED_SLOTS
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
@@ -18,7 +19,7 @@ from zarathustra.core.types import Address, Wei
 from zarathustra.relaying.messages import QuoteRequest
 
 MAX_BONDS_OF_COMPETITION: Final = 8  # only bonds that cannot be moved need more than two
-ENCRYPTED_PER_ACCOUNT: Final = 3
+ENCRYPTED_PER_ACCOUNT: Final = RELAYED_SLOTS
 # A quote assumes this much for each entrant.
 QUOTED_REGISTRATIONS: Final = 5
 QUOTED_SCORING_SECONDS: Final = 10  # for each model

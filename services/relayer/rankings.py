@@ -77,6 +77,7 @@ class Rankings:
         """
         self._context.require_served(snapshot)
         _require_release(snapshot)
+        await self._leaderboards.rows.update_all(snapshot)
         baseline, winner = await self._chain.fetch_baseline_score(snapshot), snapshot.winner
         results = [
             *self._list_results(snapshot, baseline, with_private=with_private),

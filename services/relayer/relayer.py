@@ -7,10 +7,12 @@ from itertools import count
 from typing import Final
 
 from services.relayer.announcements import Announcements
+from services.relayer.board_rows import BoardRows
 from services.relayer.bonds import Bonds
 from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
+from services.relayer.counting import Counting
 from services.relayer.duties import Duties, Upload
 from services.relayer.histories import Histories
 from services.relayer.idle import IdleCheck
@@ -63,10 +65,11 @@ class Relayer:
         self.bookings = Bookings(context)
         self.payments = Payments(context, self.bonds, self.bookings)
         self.registrations = Registrations(context, self.bonds)
-        self.leaderboards = Leaderboards(context)
         self.models = Models(context)
-        self.histories = Histories(context, self.registrations, self.models)
-        self.intake = Intake(context, self.models, self.bonds, self.bookings, self.registrations)
+        self.counting = Counting(context, self.models)
+        self.leaderboards = Leaderboards(context, BoardRows(context, self.counting))
+        self.histories = Histories(context, self.registrations, self.models, self.counting)
+        self.intake = Intake(context, self.models, self.bonds, self.bookings, self.registrations, self.counting)
         self.rankings = Rankings(context, self.leaderboards, self.models)
         self.withdrawals = Withdrawals(context, self.models, self.bonds)
         self.names = DisplayNames(context)
@@ -92,12 +95,14 @@ class Relayer:
         if self.takedowns.is_listed(snapshot.project_id):
             no_entries = TAKEN_DOWN
         no_bonds = await self.bonds.find_refusal(snapshot)
+        counts_best = self.counting.counts_best(snapshot.project_id)
         return Offer(
             registers=not no_entries,
             lends=not no_bonds,
             has_leaderboard=self.leaderboards.count_rows(snapshot.project_id) > 0,
             detail=no_bonds or no_entries,
-            encrypted_per_account=ENCRYPTED_PER_ACCOUNT,
+            encrypted_per_account=ENCRYPTED_PER_ACCOUNT - counts_best,
+            counts_best=counts_best,
             paid=self.context.database.sum_payments(snapshot.project_id),
         )
 
@@ -110,7 +115,8 @@ class Relayer:
                 entry = replace(entry, detail=NOT_CHOSEN, needs_model=False)
             if known is None or known.state is not EntryState.MISSED:
                 entries[model.commitment] = entry
-        return tuple(entries.values())
+        scores = self.counting.list_scores(snapshot.project_id, account)
+        return tuple(replace(one, public_score=scores.get(key, one.public_score)) for key, one in entries.items())
 
     def build_jobs(self) -> dict[str, Job]:
         """Build one loop for each step, so that a slow model or mail server cannot delay a reveal."""

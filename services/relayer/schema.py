@@ -1,8 +1,8 @@
-"""The tables of the relayer's database, and the upgrade from version 1."""
+"""The tables of the relayer's database, and the upgrades from versions 1 and 2."""
 
 from typing import Final
 
-VERSION: Final = 2
+VERSION: Final = 3
 # Token amounts are text, because they can exceed 64 bits. Times are Unix seconds.
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS identity (value BLOB NOT NULL);
@@ -21,8 +21,15 @@ CREATE TABLE IF NOT EXISTS entries (
     check_at_block INTEGER, PRIMARY KEY (project, account, commitment));
 CREATE INDEX IF NOT EXISTS entry_states ON entries (state, project);
 CREATE TABLE IF NOT EXISTS uploads (
-    project INTEGER, account BLOB, file_hash BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL,
+    project INTEGER, account BLOB, file_hash BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL, signature BLOB,
     PRIMARY KEY (project, account, file_hash));
+CREATE TABLE IF NOT EXISTS links (
+    project INTEGER, account BLOB, commitment BLOB, file_hash BLOB NOT NULL, is_left INTEGER NOT NULL,
+    time INTEGER NOT NULL, PRIMARY KEY (project, account, commitment));
+CREATE TABLE IF NOT EXISTS picks (project INTEGER, account BLOB, request TEXT NOT NULL, PRIMARY KEY (project, account));
+CREATE TABLE IF NOT EXISTS joins (project INTEGER, account BLOB, code BLOB NOT NULL, PRIMARY KEY (project, account));
+CREATE TABLE IF NOT EXISTS rules (project INTEGER PRIMARY KEY, counts_best INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS upgraded_accounts (account BLOB PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS board (
     project INTEGER, account BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL, file_hash BLOB NOT NULL,
     signature BLOB NOT NULL, PRIMARY KEY (project, account));
@@ -39,7 +46,8 @@ CREATE TABLE IF NOT EXISTS models (
     is_encrypted INTEGER NOT NULL DEFAULT 0, cid TEXT NOT NULL, salt BLOB NOT NULL,
     work INTEGER NOT NULL DEFAULT 0, seconds INTEGER NOT NULL DEFAULT 10,
     registered_at INTEGER, score INTEGER, gain INTEGER, problem TEXT NOT NULL, obstacle TEXT NOT NULL,
-    attempts INTEGER NOT NULL, retry_at INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (project, account, commitment));
+    attempts INTEGER NOT NULL, retry_at INTEGER NOT NULL DEFAULT 0, sequence INTEGER NOT NULL DEFAULT 0,
+    public_score INTEGER, stored_at INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (project, account, commitment));
 CREATE TABLE IF NOT EXISTS release_keys (project INTEGER PRIMARY KEY, public BLOB NOT NULL, private BLOB);
 CREATE TABLE IF NOT EXISTS loans (
     project INTEGER PRIMARY KEY, token BLOB NOT NULL, reserved TEXT NOT NULL, staked TEXT NOT NULL, lost TEXT NOT NULL,
@@ -86,14 +94,14 @@ UPDATE models SET problem = replace(problem, 'model', 'entry') WHERE problem IN 
 """
 
 # These run before and after SCHEMA. The table `bonds` is left for `Database`, because SQL cannot add up its amounts.
-BEFORE_UPGRADE: Final = """
+_BEFORE_1: Final = """
 DROP VIEW entrants;
 ALTER TABLE models RENAME TO models_1;
 ALTER TABLE withdrawals ADD COLUMN payee TEXT NOT NULL DEFAULT '';
 ALTER TABLE withdrawals ADD COLUMN retry_at INTEGER DEFAULT 0;
 """
 # Version 1 recorded temporary errors as problems. A model whose file is still there gets another chance.
-AFTER_UPGRADE: Final = """
+_AFTER_1: Final = """
 INSERT INTO models (
     project, account, commitment, min_gain, signature, is_early, is_private, sender, file, cid, salt,
     registered_at, score, gain, problem, obstacle, attempts)
@@ -104,3 +112,19 @@ ORDER BY old.rowid;
 DROP TABLE models_1;
 UPDATE withdrawals SET retry_at = NULL WHERE state = 'sent';
 """
+_FROM_2: Final = """
+ALTER TABLE models ADD COLUMN sequence INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE models ADD COLUMN public_score INTEGER;
+ALTER TABLE models ADD COLUMN stored_at INTEGER NOT NULL DEFAULT 0;
+"""
+# Earlier versions ordered models by their rows, and kept only the file and signature of an account's best predictions.
+_TO_3: Final = """
+UPDATE models SET sequence = rowid;
+ALTER TABLE uploads ADD COLUMN signature BLOB;
+UPDATE uploads SET signature = (SELECT signature FROM board
+    WHERE (project, account, file_hash) = (uploads.project, uploads.account, uploads.file_hash));
+UPDATE files SET name = name || '/' || coalesce((SELECT lower(hex(file_hash)) FROM board
+    WHERE project = files.project AND 'predictions/' || lower(hex(account)) = name), '')
+WHERE name LIKE 'predictions/%';
+"""
+UPGRADES: Final = {1: _BEFORE_1 + SCHEMA + _AFTER_1 + _TO_3, 2: SCHEMA + _FROM_2 + _TO_3}

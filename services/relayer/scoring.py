@@ -32,14 +32,16 @@ from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest
 
 # Keys and stated gains cost nothing, so IP addresses take turns. Within a round, the highest stated gain comes first.
-# Models that were left early state none, and follow in the order of the public leaderboard, an account's latest first.
+# Models that were left early state none, and follow by their public scores. Anybody can sign any score, so the
+# leaderboard caps it, and accounts that are on the leaderboard come first.
 NEXT: Final = f"""rowid = (
     SELECT arrival FROM (
-        SELECT rowid AS arrival, account, attempts, iif(is_early, 0, min_gain) AS stated, sender FROM models
-        WHERE project = ?1 AND {UNSCORED} AND retry_at <= ?2 AND is_early = ?3
+        SELECT rowid AS arrival, account, attempts, iif(is_early, 0, min_gain) AS stated, sender, public_score
+        FROM models WHERE project = ?1 AND {UNSCORED} AND retry_at <= ?2 AND is_early = ?3
     ) JOIN (SELECT sender, sum(attempts) AS turns FROM models WHERE project = ?1 GROUP BY sender) USING (sender)
-    LEFT JOIN (SELECT account, score AS public_score FROM board WHERE project = ?1) USING (account)
-    ORDER BY turns, attempts, stated DESC, public_score DESC, iif(public_score IS NULL, arrival, -arrival)
+    LEFT JOIN (SELECT account, score AS best FROM board WHERE project = ?1) USING (account)
+    ORDER BY turns, attempts, stated DESC, min(best, coalesce(public_score, best)) DESC, public_score DESC,
+        iif(best IS NULL, arrival, -arrival)
     LIMIT 1)"""  # noqa: S608
 # These failures may be the model's, so it waits for the others. They may also pass, so it is never given up.
 POSTPONING: Final = MACHINE_REASONS | {Reason.SCORE_MISMATCH, Reason.BAD_SCORE}
@@ -118,7 +120,7 @@ class Scorer:
         start, request = clock(), await self._load(snapshot)
         until = clock() + is_crowded * min(DOWNLOAD_SECONDS, TURN_FACTOR * (clock() - start))
         await self._unlock(snapshot, request.data)
-        while found := self._models.select(queue.project, NEXT, snapshot.now, queue.is_early):
+        while found := self._find_next(snapshot, queue):
             (model,) = found
             if registered_at := (await self._context.chain.holdout.fetch_entry(*model.key)).registered_at:
                 # In advance, so that a model that crashes the evaluator or the relayer uses its turn too.
@@ -131,6 +133,14 @@ class Scorer:
                 self._models.discard(model, problem=NOT_CHOSEN if snapshot.competition.slots else late)
             if clock() >= until or self._context.runtime.stop.is_set():
                 return
+
+    def _find_next(self, snapshot: Snapshot, queue: Queue) -> list[Model]:
+        """Return the next model, if any. After a restored backup, one may have a bond, and so a turn to meet."""
+        for claim in self._context.list_own_claims(snapshot).values():
+            condition = f"account = ? AND commitment = ? AND {UNSCORED} AND retry_at <= ?"
+            if found := self._models.select(queue.project, condition, claim.author, claim.commitment, snapshot.now):
+                return found
+        return self._models.select(queue.project, NEXT, snapshot.now, queue.is_early)
 
     async def _unlock(self, snapshot: Snapshot, test_set: bytes) -> None:
         """Save the test set's private key. If it has none that fits, the encrypted models' authors must come back."""

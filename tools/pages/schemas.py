@@ -301,6 +301,10 @@ def build_metadata() -> Schema:
             "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
             "baselineScore": score | {"description": "the owner's estimate of the baseline's score, in millionths"},
             "margin": score | {"description": "the owner's estimate of the gain that luck can explain, in millionths"},
+            "countsBest": {
+                "type": "boolean",
+                "description": "whether an account's best public score counts by default",
+            },
             "releaseKey": {"type": "string", "description": "the X25519 public key for encrypted entries, as 0x…"},
             "leaderboard": {
                 "type": "object",

@@ -16,6 +16,7 @@ where entrants discuss it, and `"announcement": "ipfs://CID"` is the text of the
 links because release 0.1.0 rejects unknown keys.
 
 `"releaseKey": "0x…"` is the public key to which a competition's entries are encrypted.
+With `"countsBest": true`, an account's best public score counts by default, and otherwise its latest entries do.
 
 An owner can replace the file at any time, but not the terms in it: see `merge_metadata`.
 """
@@ -47,6 +48,7 @@ ANNOUNCEMENT_LINK: Final = "announcement"
 FORUM_LINK: Final = "forum"
 LEADERBOARD: Final = "leaderboard"
 RELEASE_KEY: Final = "releaseKey"
+COUNTS_BEST: Final = "countsBest"
 IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
 WEB_SCHEMES: Final = ("https", "http")
@@ -89,6 +91,7 @@ class Metadata:
     margin: Micro | None = None
     leaderboard: LeaderboardSplit | None = None
     release_key: bytes | None = None
+    counts_best: bool = False
 
     @property
     def preprocessing_cid(self) -> Cid | None:
@@ -122,6 +125,7 @@ def parse_metadata(raw: bytes) -> Metadata:
         margin=_find_score(document.get("margin")),
         leaderboard=_find_leaderboard(document.get(LEADERBOARD)),
         release_key=_find_release_key(document.get(RELEASE_KEY)),
+        counts_best=document.get(COUNTS_BEST) is True,
     )
 
 
@@ -156,6 +160,7 @@ def restore_terms(published: Metadata, latest: bytes) -> bytes:
         "margin": merged.margin,
         LEADERBOARD: merged.leaderboard and asdict(merged.leaderboard),
         RELEASE_KEY: merged.release_key and f"0x{merged.release_key.hex()}",
+        COUNTS_BEST: merged.counts_best or None,
     }
     return _set_entries(latest, terms)
 
@@ -184,6 +189,13 @@ def set_leaderboard(raw: bytes, split: LeaderboardSplit | None) -> bytes:
     if parse_metadata(raw).leaderboard == split:
         return raw
     return _set_entries(raw, {LEADERBOARD: split and asdict(split)})
+
+
+def declare_counting(raw: bytes) -> bytes:
+    """Return a new competition's metadata with the default rule for its entries, unless it states one."""
+    if parse_metadata(raw).leaderboard is None or COUNTS_BEST in json.loads(raw):
+        return raw
+    return _set_entries(raw, {COUNTS_BEST: True})
 
 
 def _set_entries(raw: bytes, entries: Mapping[str, object]) -> bytes:

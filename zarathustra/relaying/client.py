@@ -14,11 +14,12 @@ from typing import Final, TypeVar, Unpack
 
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Admission, Choice, Payee
+from zarathustra.core.competition.counting import Candidate
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
+from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
 from zarathustra.formats.metadata import clean_text
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import MAX_JSON_BYTES, decode, encode
@@ -27,6 +28,7 @@ from zarathustra.relaying.messages import MAX_NAME, MESSAGE_HEADER, Digests, req
 from zarathustra.relaying.public_split import PublicSplit
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import (
+    PROTOCOL,
     AccountStatus,
     Baseline,
     Board,
@@ -164,7 +166,8 @@ class RelayerClient:
 
     async def sign_in(self, account: Address, sign: Sign) -> "RelayedAccount":
         """Return the client for an account's signed requests. `sign` signs a digest with the account's key."""
-        return RelayedAccount(self, await self.fetch_digests(), account, sign)
+        info = await self.fetch_info()
+        return RelayedAccount(self, Digests(self.deployment, info.address), account, sign, info.protocol)
 
     async def call(self, kind: type[T], method: str, path: str, message: object = None, file: bytes | None = None) -> T:
         """Send a message, in a header if there is a file too, and decode the response."""
@@ -240,6 +243,7 @@ class RelayedAccount:
     digests: Digests
     account: Address
     sign: Sign
+    protocol: int = PROTOCOL
 
     async def report_payment(
         self, project_id: ProjectId, transaction_hash: bytes, quoted: messages.QuoteRequest
@@ -256,10 +260,23 @@ class RelayedAccount:
         request = messages.RegistrationRequest(self.account, commitment, signature)
         return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/entries", request))
 
+    async def join(self, project_id: ProjectId, admission: Admission) -> None:
+        """Show the account's join code, so that it can upload its first entry before it chooses that."""
+        request = messages.JoinRequest(self.account, messages.SignedCode(**vars(admission)))
+        await self.client.request("POST", f"projects/{project_id}/joins", body=encode(request).encode())
+
+    async def set_picks(self, project_id: ProjectId, picks: Choice) -> None:
+        """Name the entries that later ones must not replace. By invitation, they need a choice too."""
+        request = messages.PicksRequest(self.account, picks, self.sign(self.digests.picks(project_id, picks)))
+        await self.client.request("POST", f"projects/{project_id}/picks", body=encode(request).encode())
+
     async def choose(self, project_id: ProjectId, choice: Choice, admission: Admission | None = None) -> None:
         """Queue an invited account's choice of entries. The first needs an `admission`. Confirm it on chain."""
         code = None if admission is None else messages.SignedCode(**vars(admission))
         request = messages.ChoiceRequest(self.account, choice, self.sign(self.digests.choice(project_id, choice)), code)
+        if self.protocol >= PROTOCOL:
+            signature = self.sign(self.digests.relayed_choice(project_id, choice, code))
+            request = replace(request, relayer_signature=signature)
         await self.client.request("POST", f"projects/{project_id}/choices", body=encode(request).encode())
 
     async def set_payee(self, project_id: ProjectId, address: Address, sequence: int) -> None:
@@ -271,11 +288,16 @@ class RelayedAccount:
         request = messages.PayeeRequest(self.account, payee, self.sign(self.digests.payee(project_id, payee)))
         await self.client.request("POST", f"projects/{project_id}/payees", body=encode(request).encode())
 
-    async def put_predictions(self, project_id: ProjectId, file: bytes) -> Placement:
-        """Upload a file from `encode_predictions`, and return its score and the account's place."""
+    async def put_predictions(
+        self, project_id: ProjectId, file: bytes, commitment: bytes = b"", *, is_left: bool = False
+    ) -> Placement:
+        """Upload a file from `encode_predictions`, and return its score and the account's place if it counts."""
         file_hash = keccak(file)
         signature = self.sign(self.digests.predictions(project_id, file_hash))
         request = messages.PredictionsRequest(self.account, file_hash, signature)
+        if commitment and self.protocol >= PROTOCOL:
+            signature = self.sign(self.digests.link(project_id, commitment, file_hash, is_left=is_left))
+            request = replace(request, entry=messages.EntryLink(commitment, is_left, signature))
         return await self.client.call(Placement, "POST", f"projects/{project_id}/predictions", request, file)
 
     async def put_note(self, project_id: ProjectId, commitments: Sequence[bytes], file_hash: bytes, text: str) -> None:
@@ -296,6 +318,10 @@ class RelayedAccount:
         commitment = self.digests.commitment(project_id, self.account, cid, salt)
         signature = self.sign(self.digests.claim(project_id, commitment, min_gain))
         request = messages.ClaimRequest(self.account, cid, salt, min_gain, signature, is_private)
+        if self.protocol >= PROTOCOL:
+            terms = messages.EntryTerms(commitment, ZERO32, is_private, min_gain, messages.choose_sequence(0))
+            signature = self.sign(self.digests.terms(project_id, terms))
+            request = replace(request, sequence=terms.sequence, terms_signature=signature)
         return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/claims", request, model))
 
     async def put_encrypted(
@@ -307,13 +333,26 @@ class RelayedAccount:
         *,
         is_private: bool = False,
         work: int = 0,
+        candidate: Candidate | None = None,
     ) -> Entry:
-        """Leave a registered model as `put_claim` does, but as a file from `encrypt_entry`, which nobody can copy."""
-        file_hash = sha256(ciphertext).digest()
-        signature = self.sign(self.digests.encrypted(project_id, commitment, file_hash, is_private=is_private))
+        """Leave a model as `put_claim` does, but as a file from `encrypt_entry`, which nobody can copy.
+
+        Without a `candidate`, it is the account's latest entry, and states no public score.
+        """
+        file_hash, candidate = (
+            sha256(ciphertext).digest(),
+            candidate or Candidate(commitment, messages.choose_sequence(0)),
+        )
+        if self.protocol >= PROTOCOL:
+            sequence, score = candidate.sequence, candidate.public_score
+            terms = messages.EntryTerms(commitment, file_hash, is_private, min_gain, sequence, work, score)
+            digest = self.digests.terms(project_id, terms)
+        else:
+            sequence, score = 0, None
+            digest = self.digests.encrypted(project_id, commitment, file_hash, is_private=is_private)
         consent = self.sign(self.digests.claim(project_id, commitment, min_gain))
         request = messages.EncryptedRequest(
-            self.account, commitment, file_hash, is_private, signature, min_gain, consent, work
+            self.account, commitment, file_hash, is_private, self.sign(digest), min_gain, consent, work, sequence, score
         )
         return _clean_entry(
             await self.client.call(Entry, "POST", f"projects/{project_id}/encrypted", request, ciphertext)

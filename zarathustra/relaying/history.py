@@ -1,6 +1,6 @@
 """Merges relayers' records of an account's entries with the chain's, as pure functions.
 
-Relayers are untrusted. The chain decides which entries count and which one won, and a note needs its signature.
+Relayers are untrusted. An entry counts only if the chain has it, and a note needs its signature.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -19,7 +19,7 @@ MAX_TIME: Final = 2**34
 
 
 class EntryStatus(StrEnum):
-    """Whether an entry counts, according to the chain. One that is only on the leaderboard is `NOT_COUNTED`."""
+    """Whether an entry counts. It does not if the chain lacks it, or if it was meant for relayers and none has it."""
 
     WON = "won"
     REGISTERED = "registered"
@@ -39,6 +39,8 @@ class ListedEntry:
         test_score: Its score on the test set: the operators' if it won, and otherwise a relayer's, if one had the file.
         status: "won", "registered", "not counted", or "score only" for predictions of an unknown entry.
         commitment: Its salted hash on chain in hexadecimal, or an empty string.
+        is_stored: Whether a relayer has it. Any other entry can win only if its author comes back after the release.
+        is_picked: Whether its author has picked it, so that later entries do not replace it.
     """
 
     number: int
@@ -48,6 +50,8 @@ class ListedEntry:
     test_score: int | None
     status: EntryStatus
     commitment: str
+    is_stored: bool = False
+    is_picked: bool = False
 
 
 @dataclass(frozen=True)
@@ -71,7 +75,7 @@ def clean_row(digests: Digests, project_id: ProjectId, row: HistoryRow) -> Histo
     if note is not None and not (note.is_within_limits and note.commitments[0] == row.commitment):
         note = None
     time = min(max(row.time, 0), MAX_TIME)
-    return HistoryRow(row.account, row.commitment, time, _bound(row.public_score), _bound(row.test_score), note)
+    return replace(row, time=time, public_score=_bound(row.public_score), test_score=_bound(row.test_score), note=note)
 
 
 def _bound(score: Micro | None) -> Micro | None:
@@ -101,15 +105,17 @@ def _describe(commitment: bytes, rows: Sequence[HistoryRow], chain: ChainEntries
         note=note.text if note else "",
         public_score=_find_first(row.public_score for row in rows),
         test_score=chain.won.get(commitment, _find_first(row.test_score for row in rows)),
-        status=_find_status(commitment, chain),
+        status=_find_status(commitment, {row.is_stored for row in rows}, chain),
         commitment=f"0x{commitment.hex()}" if commitment else "",
+        is_stored=any(row.is_stored for row in rows),
+        is_picked=any(row.is_picked for row in rows),
     )
 
 
-def _find_status(commitment: bytes, chain: ChainEntries) -> EntryStatus:
+def _find_status(commitment: bytes, stored: set[bool | None], chain: ChainEntries) -> EntryStatus:
     if commitment in chain.won:
         return EntryStatus.WON
-    if commitment in chain.registered:
+    if commitment in chain.registered and (True in stored or False not in stored):
         return EntryStatus.REGISTERED
     return EntryStatus.NOT_COUNTED if commitment else EntryStatus.SCORE_ONLY
 

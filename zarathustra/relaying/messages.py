@@ -4,6 +4,7 @@ The contracts verify claims, choices, payees and withdrawals, in their own domai
 address as `verifyingContract`, so one relayer cannot replay them at another.
 """
 
+import time
 import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,7 +18,7 @@ from zarathustra.core.digests import Domain, hash_struct, typed_data_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Digest, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.formats.metadata import clean_text, expect_address
 from zarathustra.signing.account_secret import require_no_secret
 from zarathustra.signing.ecdsa import recover_address
@@ -25,6 +26,13 @@ from zarathustra.signing.ecdsa import recover_address
 REGISTRATION_TYPE: Final = "Registration(uint256 projectId,bytes32 commitment)"
 PREDICTIONS_TYPE: Final = "Predictions(uint256 projectId,bytes32 fileHash)"
 ENCRYPTED_TYPE: Final = "EncryptedEntry(uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate)"
+TERMS_TYPE: Final = (
+    "EntryTerms(uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate,uint32 minGain,uint64 work,"
+    "uint8 hasScore,int64 publicScore,uint64 sequence)"
+)
+LINK_TYPE: Final = "EntryPredictions(uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isLeft)"
+PICKS_TYPE: Final = "Picks(uint256 projectId,bytes32[] commitments,uint64 sequence)"
+RELAYED_CHOICE_TYPE: Final = "RelayedChoice(uint256 projectId,bytes32[] commitments,uint64 sequence,address code)"
 PAYMENT_TYPE: Final = "Payment(uint256 projectId,bytes32 transactionHash,uint32 entrants,uint32 modelBytes)"
 SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)"
 CODE_TYPE: Final = "CodeLink(uint256 projectId,string url,uint40 time)"
@@ -35,6 +43,7 @@ NAME_TYPE: Final = "DisplayName(string name,uint40 time)"
 SUBSCRIPTION_TYPE: Final = "Subscription(string target,uint40 time)"
 
 MESSAGE_HEADER: Final = "X-Signed-Message"  # carries the JSON of a request whose body is a file
+MAX_SEQUENCE: Final = 2**53 - 1  # the largest integer that a browser reads exactly
 MAX_NAME: Final = 32  # characters
 MAX_NOTE: Final = 200
 MAX_COMMITMENTS: Final = 9  # of one entry
@@ -96,16 +105,37 @@ class SignedCode:
 
 @dataclass(frozen=True)
 class ChoiceRequest:
-    """Asks the relayer to register the entries that count for an invited account. The first one needs a `code`."""
+    """Asks the relayer to register the entries that count for an invited account. The first one needs a `code`.
+
+    `signature` is for the contract, and `relayer_signature` for one relayer. Clients of 0.5.0 omit the second.
+    """
 
     account: Address
     choice: Choice
     signature: EcdsaSignature
     code: SignedCode | None = None
+    relayer_signature: EcdsaSignature | None = None
 
     @property
     def admission(self) -> Admission | None:
         return None if self.code is None else Admission(**vars(self.code))
+
+
+@dataclass(frozen=True)
+class JoinRequest:
+    """Shows an account's join code, so that the relayer scores and stores its first entry before it is chosen."""
+
+    account: Address
+    code: SignedCode
+
+
+@dataclass(frozen=True)
+class PicksRequest:
+    """Names the entries that count whatever is submitted later, or none. The highest `sequence` counts."""
+
+    account: Address
+    picks: Choice
+    signature: EcdsaSignature
 
 
 @dataclass(frozen=True)
@@ -118,12 +148,35 @@ class PayeeRequest:
 
 
 @dataclass(frozen=True)
+class EntryLink:
+    """Names the entry that predictions belong to. If it `is_left` with relayers, they count only once it is stored."""
+
+    commitment: bytes
+    is_left: bool
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
 class PredictionsRequest:
     """Accompanies a file of predictions for the public leaderboard. `file_hash` is the file's keccak."""
 
     account: Address
     file_hash: bytes
     signature: EcdsaSignature
+    entry: EntryLink | None = None
+
+
+@dataclass(frozen=True)
+class EntryTerms:
+    """Everything about an uploaded model that a relayer acts on. A plain model's `file_hash` is zero."""
+
+    commitment: bytes
+    file_hash: bytes
+    is_private: bool
+    min_gain: Micro
+    sequence: int
+    work: int = 0
+    public_score: Micro | None = None
 
 
 @dataclass(frozen=True)
@@ -131,6 +184,7 @@ class ClaimRequest:
     """Accompanies a model, and lets the relayer claim any gain of at least `min_gain` with it.
 
     Clients of 0.4.0 omit `is_private`. Their score is shown if they have sent predictions or reported a score.
+    Those of 0.5.0 omit `sequence`, and the `terms_signature` of the `EntryTerms`.
     """
 
     account: Address
@@ -139,6 +193,8 @@ class ClaimRequest:
     min_gain: Micro
     signature: EcdsaSignature
     is_private: bool | None = None
+    sequence: int = 0
+    terms_signature: EcdsaSignature | None = None
 
 
 @dataclass(frozen=True)
@@ -147,6 +203,8 @@ class EncryptedRequest:
 
     `claim_signature` lets the relayer claim any gain of at least `min_gain` with the model. `work` declares the
     model's work per sample, for which the relayer books its evaluator; 0 stands for the project's ceiling.
+
+    With a `sequence`, `signature` is that of the `EntryTerms`. Clients of 0.5.0 sign an `EncryptedEntry` instead.
     """
 
     account: Address
@@ -157,6 +215,14 @@ class EncryptedRequest:
     min_gain: Micro
     claim_signature: EcdsaSignature
     work: int = 0
+    sequence: int = 0
+    public_score: Micro | None = None
+
+    @property
+    def terms(self) -> EntryTerms:
+        return EntryTerms(
+            self.commitment, self.file_hash, self.is_private, self.min_gain, self.sequence, self.work, self.public_score
+        )
 
 
 @dataclass(frozen=True)
@@ -259,6 +325,21 @@ class Digests:
     def encrypted(self, project_id: ProjectId, commitment: bytes, file_hash: bytes, *, is_private: bool) -> Digest:
         return self._for_relayer(ENCRYPTED_TYPE, project_id, commitment, file_hash, int(is_private))
 
+    def terms(self, project_id: ProjectId, terms: EntryTerms) -> Digest:
+        entry = terms.commitment, terms.file_hash, int(terms.is_private), terms.min_gain, terms.work
+        score = int(terms.public_score is not None), terms.public_score or 0
+        return self._for_relayer(TERMS_TYPE, project_id, *entry, *score, terms.sequence)
+
+    def link(self, project_id: ProjectId, commitment: bytes, file_hash: bytes, *, is_left: bool) -> Digest:
+        return self._for_relayer(LINK_TYPE, project_id, commitment, file_hash, int(is_left))
+
+    def picks(self, project_id: ProjectId, picks: Choice) -> Digest:
+        return self._for_relayer(PICKS_TYPE, project_id, keccak(b"".join(picks.commitments)), picks.sequence)
+
+    def relayed_choice(self, project_id: ProjectId, choice: Choice, code: SignedCode | None) -> Digest:
+        values = keccak(b"".join(choice.commitments)), choice.sequence, code.code if code else ZERO_ADDRESS
+        return self._for_relayer(RELAYED_CHOICE_TYPE, project_id, *values)
+
     def payment(self, project_id: ProjectId, transaction_hash: bytes, entrants: int, model_bytes: int) -> Digest:
         return self._for_relayer(PAYMENT_TYPE, project_id, transaction_hash, entrants, model_bytes)
 
@@ -310,6 +391,11 @@ class Digests:
 
     def _for_relayer(self, struct: str, *values: bytes | int) -> Digest:
         return typed_data_digest(Domain(self.deployment.chain_id, self.relayer), hash_struct(struct, *values))
+
+
+def choose_sequence(known: int) -> int:
+    """Return the number of a new signed message. The clock orders it after those that this machine has not seen."""
+    return max(known + 1, time.time_ns() // 1_000_000)
 
 
 def build_payment_memo(project_id: ProjectId) -> bytes:

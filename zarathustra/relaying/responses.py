@@ -5,10 +5,11 @@ from enum import StrEnum
 from typing import Final
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
-from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, TeamRequest
+from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, TeamRequest
 
 LATER_CHOICE: Final = "the account has signed a later choice"  # a refusal after which clients try again
-PROTOCOL: Final = 2  # adds quotes, encrypted entries, payees and invitations to the routes of 0.4.0
+ENCRYPTING_PROTOCOL: Final = 2  # of 0.5.0: adds quotes, encrypted entries, payees and invitations
+PROTOCOL: Final = 3  # adds signed terms, picks, and uploads ahead of an invited account's choice
 
 
 @dataclass(frozen=True)
@@ -41,8 +42,9 @@ class Quote:
 class Offer:
     """A relayer's services in one competition. If it no longer `registers` or `lends`, `detail` says why.
 
-    `lends` means that it takes models, also where there is no prize. It keeps the latest `encrypted_per_account`
-    encrypted models of an account, which is 0 for a relayer of 0.4.0. `paid` is what it has received for this.
+    `lends` means that it takes models, also where there is no prize. By default it keeps an account's latest
+    `encrypted_per_account` encrypted models, which is 0 for a relayer of 0.4.0, and one more if it `counts_best`.
+    `paid` is what it has received for this.
     """
 
     registers: bool
@@ -51,6 +53,7 @@ class Offer:
     detail: str = ""
     encrypted_per_account: int = 0
     paid: Wei = Wei(0)
+    counts_best: bool = False
 
 
 class EntryState(StrEnum):
@@ -73,6 +76,7 @@ class Entry:
 
     `needs_model` means that the relayer could not decrypt it, so its author must send it again after the release.
     `replaced` is set in the response to an upload: the commitment whose model the relayer deleted to make room.
+    That model `is_dropped` from then on. `sequence` and `public_score` decide which ones are kept.
     """
 
     commitment: bytes
@@ -82,6 +86,9 @@ class Entry:
     gain: Micro | None = None
     needs_model: bool = False
     replaced: bytes | None = None
+    is_dropped: bool = False
+    sequence: int = 0
+    public_score: Micro | None = None
 
 
 class WithdrawalState(StrEnum):
@@ -94,10 +101,20 @@ class WithdrawalState(StrEnum):
 
 
 @dataclass(frozen=True)
+class BoardPlace:
+    """An account's place on the public leaderboard, with the best score of its entries that count."""
+
+    best_score: Micro
+    place: int
+    entrants: int
+
+
+@dataclass(frozen=True)
 class AccountStatus:
     """An account's entries and withdrawal in one competition, with the token and nonce to sign for a withdrawal.
 
     `payee` is where the relayer will send a prize, by a signed payee or withdrawal. `withdrawal` tracks either.
+    `choice_sequence` is that of the latest choice that the relayer has accepted, which may not be on chain yet.
     """
 
     entries: tuple[Entry, ...]
@@ -106,6 +123,9 @@ class AccountStatus:
     withdrawal: WithdrawalState = WithdrawalState.NONE
     withdrawal_detail: str = ""
     payee: Address | None = None
+    picks: PicksRequest | None = None
+    place: BoardPlace | None = None
+    choice_sequence: int = 0
 
 
 @dataclass(frozen=True)
@@ -118,7 +138,7 @@ class Baseline:
 
 @dataclass(frozen=True)
 class Placement:
-    """The result of an upload of predictions: its rounded score, and the account's best score and place so far."""
+    """The result of an upload of predictions: its rounded score, and the account's best score and place with it."""
 
     score: Micro
     best_score: Micro
@@ -132,7 +152,7 @@ class Placement:
 
 @dataclass(frozen=True)
 class BoardRow:
-    """An account's best predictions on the public rows. Equal scores share a place."""
+    """The best predictions of an account's entries that count. Equal scores share a place."""
 
     place: int
     account: Address
@@ -156,7 +176,10 @@ class Board:
 
 @dataclass(frozen=True)
 class HistoryRow:
-    """One entry as a relayer knows it. Predictions that are linked to no entry have no `commitment`."""
+    """One entry as a relayer knows it. Predictions that are linked to no entry have no `commitment`.
+
+    `is_stored` is False if the relayer has dropped the entry or still waits for it, and None if it expects no file.
+    """
 
     account: Address
     commitment: bytes | None
@@ -164,6 +187,8 @@ class HistoryRow:
     public_score: Micro | None = None
     test_score: Micro | None = None
     note: NoteRequest | None = None
+    is_stored: bool | None = None
+    is_picked: bool = False
 
 
 @dataclass(frozen=True)

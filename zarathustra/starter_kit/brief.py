@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
+from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats import entry_traits
@@ -248,6 +249,7 @@ class Brief:
     guide: Guide | None = None  # of a competition on sentences or photos
     has_relayer: bool = False  # whether the network has one
     has_release_key: bool = False  # whether entries can be encrypted
+    counts_best: bool = False  # whether the best public score counts by default
     slots: int = 0  # the entries per account that count in a competition by invitation
     wheel_url: str = ""  # of a portal's client wheel
 
@@ -416,11 +418,11 @@ def _choose_templates(brief: Brief) -> tuple[str, str, str]:
 
 
 def _describe_counting(brief: Brief) -> str:
-    if brief.slots:
-        latest = "entry counts" if brief.slots == 1 else f"{brief.slots} entries count"
-        return f"The host gives you the join code. Your latest {latest}, unless you use `submission choose`."
-    among = " of your latest few" if brief.is_free and brief.has_release_key else ""
-    return f"You can submit several times; the best{among} on the test set counts."
+    if not (brief.slots or (brief.is_free and brief.has_release_key)):
+        return "You can submit several times; the best on the test set counts."
+    counting = describe_counting(brief.slots or RELAYED_SLOTS, counts_best=brief.counts_best)
+    start = "The host gives you the join code." if brief.slots else "You can submit several times."
+    return f"{start} The result uses {counting}, unless you run `submission choose`."
 
 
 def _write_deadline(brief: Brief) -> str:

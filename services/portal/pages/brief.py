@@ -77,6 +77,7 @@ class Briefs:
             has_check=competition.has_check,
             has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
             has_release_key=bool(project.about and project.about.release_key),
+            counts_best=bool(project.about and project.about.counts_best),
             slots=competition.slots,
             predictions=_describe_predictions(project),
             guide=find_guide(project.data_files.attachments if project.data_files else ()),

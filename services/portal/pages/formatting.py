@@ -17,6 +17,7 @@ from services.portal.schemas import (
 from services.portal.tokens import format_token_amount
 from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.entry_traits import PREDICTIONS
@@ -93,6 +94,12 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
         return "There is no prize: entries are ranked on the hidden test set."
     rule = prize.rule if prize else f"The best entry that beats the baseline wins {_show_reward(project)}."
     return f"{rule} {capitalize(project.obstacle)}." if project.obstacle else rule
+
+
+def describe_default_entries(project: Project) -> str:
+    """Return which of an account's entries count in a competition, unless it picks others."""
+    slots = (project.competition.slots if project.competition else 0) or RELAYED_SLOTS
+    return describe_counting(slots, counts_best=bool(project.about and project.about.counts_best))
 
 
 def describe_promise(project: Project, release: Release) -> str:

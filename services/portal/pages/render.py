@@ -62,6 +62,7 @@ class Renderer:
             submission_name=formatting.format_submission_name,
             contest_of=get_contest_folder,
             entry_parts=lambda project: self._templates.get_template(f"entry_kinds/{project.entry.noun}.html").module,
+            counting_of=formatting.describe_default_entries,
             metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,

@@ -86,6 +86,7 @@ async function leaveModel(session, { relayer, releaseKey }, project, entry, mode
   const confirmPayee = await preparePayee(session.wallet, relayers, project, payee);
   await leaver.leave(relayers);
   await confirmPayee();
+  if (!leaver.isKept) throw new Error("The entries that you have picked leave no slot for it.");
   return warnings;
 }
 

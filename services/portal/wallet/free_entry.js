@@ -1,71 +1,111 @@
 // Enters converted predictions for a browser's own account, as `submission submit --pay-to` does. It is safe to repeat.
 import { keccak256, zeroHash } from "viem";
 
+import { changePicks, findPicks, haveAllResponded, listHeld, sendPicks } from "./candidates.js";
 import { explain } from "./chain.js";
-import { connectRelayers, Leaver, requireOffer } from "./leaving.js";
+import { RELAYED_SLOTS } from "./counting.js";
+import { connectRelayers, Leaver, REPLACES, requireOffer } from "./leaving.js";
 import { computeCid } from "./parameters.js";
 import { preparePayee } from "./payee.js";
-import { registerByInvitation, registerOpenly } from "./registrar.js";
+import { choose, join, registerOpenly } from "./registrar.js";
 import { deriveSalt } from "./secrets.js";
 import { buildEntry, buildTicket } from "./tickets.js";
 
 const REGISTRATION = 1; // a phase
 const LATE_SECONDS = 13 * 3_600; // closer to the deadline, a relayer may be down for too long to repair a reorg
 
-// `session.dialog` also takes warnings, and the place as soon as that is known. Return whether the entry is
-// provisional, because a reorg could still drop it for good.
+// `session.dialog` also takes warnings, the score and the place. Return whether the entry `counts`, and whether it
+// `isProvisional`, because a reorg could still drop it for good.
 export async function enterForFree(session, key, { model, publicPredictions }, options) {
   const [{ wallet, dialog }, { slots, payee, releaseKey }] = [session, options];
   const project = await wallet.fetchProject(options.project);
   const { phase, deadline } = await project.market.holdout.read("competitionOf", project.id);
   if (phase !== REGISTRATION) throw new Error("It is too late: this competition takes no more entries.");
   const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
-  requireOffer(relayers[0]); // by invitation, registering would take the slot of an entry that relayers do have
+  requireOffer(relayers[0]);
   const confirmPayee = await preparePayee(wallet, relayers, project, payee);
   const isProvisional = deadline - (await wallet.fetchTime()) < LATE_SECONDS;
   const salt = deriveSalt(key, wallet.chainId, project.market.address, project.id, cid);
   const entry = buildEntry(buildTicket(wallet, project, cid, salt));
   const warn = (text) => dialog.warn(text);
   const warnOf = (what) => (error) => warn(`${what}. ${explain(error)}`);
-  const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn });
+  const known = await findPicks(relayers, project);
+  if (options.isPicked) requirePicks(relayers, project);
+  const picks = options.isPicked ? changePicks(known, entry.commitment, true, slots || RELAYED_SLOTS) : known;
+  const code = slots ? await join(relayers, project, options.joinCode) : null;
   const board = relayers.find(({ offer }) => offer.has_leaderboard);
-  let ranking;
-  const rank = () => (ranking ??= postPredictions(board, project, publicPredictions).catch(warnOf("This entry is not on the public leaderboard")));
-
-  if (!slots) {
-    await registerOpenly(relayers, project, entry, async (relayer) => {
-      await rank();
-      // Visitors may leave once they see their place, so one relayer gets the entry now. `leave` retries a failure.
-      if (relayer === relayers[0]) await leaver.supply(relayer).catch(() => {});
+  const rank = () => postPredictions(board, project, entry, publicPredictions).catch(warnOf("This entry is not on the public leaderboard"));
+  const isScoredLate = code && board && !board.isCurrent; // a relayer of 0.5.0 scores only accounts that have chosen
+  let placement = isScoredLate ? undefined : await rank();
+  const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn, picks, score: placement?.score, isInvited: slots > 0 });
+  const leave = (...args) =>
+    leaver.leave(...args).catch((error) => {
+      throw new Error(`This entry is incomplete, and may not count. Submit it again. ${explain(error)}`);
     });
-  } else if (await registerByInvitation(relayers, project, entry, options)) {
-    warn(`This entry replaces an earlier one, because only your latest ${slots > 1 ? `${slots} entries count` : "entry counts"}.`);
+
+  let chosen;
+  if (slots) {
+    const current = relayers.filter((one) => one.isCurrent); // the others take only an entry that is chosen
+    if (current.length) await leave(current, false);
+    const scores = placement && { [entry.commitment]: placement.score };
+    const [before, after] = await choose(relayers, project, [entry.commitment], { ...options, picks, scores, code });
+    if (before.some((one) => !after.includes(one))) warn(REPLACES);
+    chosen = after;
+  } else {
+    await registerOpenly(relayers, project, entry, async (relayer) => {
+      // Visitors may not wait for the chain, so one relayer gets the entry now, unless it would replace a registered one.
+      if (relayer === relayers[0] && relayer.status && listHeld(relayer).length < RELAYED_SLOTS) await leaver.supply(relayer).catch(() => {});
+    });
   }
-  const fileHash = (await rank()) ?? zeroHash;
-  await leaver.leave(relayers).catch((error) => {
-    throw new Error(`Your entry is incomplete, and may not be paid. Submit it again. ${explain(error)}`);
-  });
+  if (isScoredLate) placement = await rank();
+  const hasSlot = chosen?.includes(entry.commitment) ?? true;
+  if (hasSlot) await leave(relayers);
 
   const commitments = [...new Set([entry.commitment, ...leaver.holders.values()])];
   const informed = [...new Set([board ?? [], ...leaver.holders.keys()].flat())];
-  const note = { commitments, fileHash, text: options.note };
+  const note = { commitments, fileHash: placement ? keccak256(publicPredictions) : zeroHash, text: options.note };
   await tellAll(informed, (relayer) => postNote(relayer, project, note)).catch(warnOf("Your list of entries lacks this note and score"));
   if (options.name) await tellAll(informed, (relayer) => relayer.setName(options.name)).catch(warnOf("Your name is not set"));
   if (payee && !project.market.hasPayerClaims) {
     warn("Keep your backup until the prize has arrived. On this market, anybody can have it paid to your account instead of your wallet.");
   }
   await confirmPayee();
-  return isProvisional;
+  if (placement) dialog.showPlace({ ...placement, ...(await board.fetchStatus(project).catch(() => ({}))).place });
+  return { counts: hasSlot && leaver.isKept, isProvisional };
 }
 
-// Show the account's place, and return the file's hash.
-async function postPredictions(relayer, { id }, file) {
+// Pick an entry that a relayer has, or undo that. Return whether it counts afterwards.
+export async function pickEntry(session, commitment, isPicked, options) {
+  const project = await session.wallet.fetchProject(options.project);
+  const relayers = await connectRelayers(session, project);
+  const holders = relayers.filter((one) => one.isCurrent && listHeld(one).length);
+  requirePicks(holders, project);
+  const isHeld = holders.some((one) => listHeld(one).includes(commitment));
+  if (isPicked && !isHeld) throw new Error("No relayer has this entry now. Submit its file again, and tick “Pick this entry”.");
+  const picks = changePicks(await findPicks(relayers, project), commitment, isPicked, options.slots || RELAYED_SLOTS);
+  await tellAll(holders, (relayer) => sendPicks(relayer, project, picks));
+  if (!options.slots) return isHeld;
+  // One relayer alone could invent an entry with a high score.
+  const agreed = listHeld(holders[0]).filter((one) => haveAllResponded(relayers) && holders.every((holder) => listHeld(holder).includes(one)));
+  const [, chosen] = await choose(relayers, project, isPicked ? [commitment, ...agreed] : agreed, { ...options, picks });
+  return chosen.includes(commitment);
+}
+
+function requirePicks(relayers, { market }) {
+  if (!market.hasPayerClaims || !relayers.some((one) => one.isCurrent)) throw new Error("No relayer takes picks in this competition now.");
+}
+
+// Show the entry's score, and return its placement. The account's place is known only once the entry counts.
+async function postPredictions(relayer, { id }, { commitment }, file) {
   if (!file) return undefined;
   if (!relayer) throw new Error("No relayer keeps it at the moment. Submit the same file later to get a place.");
   const fileHash = keccak256(file);
   const signature = await relayer.sign("Predictions", { projectId: id, fileHash });
-  relayer.dialog.showPlace(await relayer.post(`projects/${id}/predictions`, { file_hash: fileHash, signature }, file));
-  return fileHash;
+  const link = await relayer.sign("EntryPredictions", { projectId: id, commitment, fileHash, isLeft: 1 });
+  const fields = { file_hash: fileHash, signature, entry: { commitment, is_left: true, signature: link } };
+  const placement = await relayer.post(`projects/${id}/predictions`, fields, file);
+  relayer.dialog.showScore(placement);
+  return placement;
 }
 
 async function postNote(relayer, { id }, { commitments, fileHash, text }) {

@@ -2,14 +2,16 @@
 // zarathustra/sdk/competitions/entrant/leaving.py does.
 import { sha256 } from "viem";
 
+import { findLatestSequence, findPicks, listHeld, refreshStatuses, sendPicks } from "./candidates.js";
 import { explain } from "./chain.js";
-import { isRegistered, Relayer } from "./relayer.js";
+import { chooseSequence, isRegistered, Relayer } from "./relayer.js";
 import { deriveRelayerSalt, encryptEntry } from "./secrets.js";
 import { buildEntry } from "./tickets.js";
 
 export const WANTED_RELAYERS = 2; // an entry is paid if either of them is honest
+export const REPLACES = "This entry replaces an earlier one. Your list of entries shows which ones count.";
 
-// Return the relayers that respond, each with its `offer`. A relayer's own word can only move it back in the order.
+// Return the relayers that respond, each with its `offer` and `status`. Its own word can only move one back in the order.
 export async function connectRelayers(session, { id, owner }) {
   const connect = async (url) => {
     const relayer = await Relayer.connect(session, url);
@@ -18,6 +20,7 @@ export async function connectRelayers(session, { id, owner }) {
   const results = await Promise.allSettled(session.wallet.relayerUrls.map(connect));
   const relayers = results.flatMap(({ value }) => value ?? []);
   if (!relayers.length) throw results[0].reason;
+  await refreshStatuses(relayers, { id });
   return relayers.sort((one, other) => takesEncrypted(other) - takesEncrypted(one) || one.isOwner - other.isOwner);
 }
 
@@ -30,21 +33,24 @@ export function requireOffer(relayer) {
 }
 
 // Uploads one entry and its payee, if there is a prize. `holders` maps each relayer that has both to its commitment.
+// `isKept` stays false if the account's picks leave no slot for the entry.
 export class Leaver {
   holders = new Map();
+  isKept = false;
 
-  constructor({ project, entry, model, releaseKey, payee, warn }) {
-    Object.assign(this, { project, entry, model, releaseKey, payee, warn });
+  constructor({ project, entry, model, releaseKey, payee, warn, picks, score, isInvited }) {
+    Object.assign(this, { project, entry, model, releaseKey, payee, warn, picks, score, isInvited });
   }
 
-  // Supply relayers in turn until two have the entry. Throw if none has it.
-  async leave(relayers) {
+  // Supply relayers in turn until two have the entry. Throw if none has it. With `isFinal`, no other relayer follows.
+  async leave(relayers, isFinal = true) {
+    this.picks ??= await findPicks(relayers, this.project);
     const errors = [];
     for (const relayer of relayers.filter((one) => !this.holders.has(one))) {
       if (this.holders.size < WANTED_RELAYERS) await this.supply(relayer).catch((error) => errors.push(error));
     }
     if (!this.holders.size) throw errors[0];
-    if (this.holders.size < Math.min(WANTED_RELAYERS, relayers[0].wallet.relayerUrls.length)) {
+    if (isFinal && this.holders.size < Math.min(WANTED_RELAYERS, relayers[0].wallet.relayerUrls.length)) {
       this.warn(`Only one relayer has your entry. ${errors.length ? explain(errors[0]) : "The others did not respond."}`);
     }
   }
@@ -53,11 +59,18 @@ export class Leaver {
     const { project, payee, warn } = this;
     requireOffer(relayer);
     const entry = project.market.hasPayerClaims ? this.entry : await this.#registerCopy(relayer);
-    const { state, detail, replaced } = await this.#upload(relayer, entry);
-    if (state !== "held") throw new Error(`A relayer will not claim with your entry: ${detail || state}.`);
+    relayer.status ??= await relayer.fetchStatus(project);
+    const hasEntries = listHeld(relayer).length > 0; // a relayer takes picks only from its entrants
+    if (hasEntries) await sendPicks(relayer, project, this.picks);
+    const { state, detail, replaced, is_dropped: isDropped } = await this.#upload(relayer, entry);
+    if (!hasEntries) await sendPicks(relayer, project, this.picks);
+    if (state !== "held" && (this.isInvited || !isDropped)) throw new Error(`A relayer will not claim with your entry: ${detail || state}.`);
     if (payee) await this.#sendPayee(relayer);
     this.holders.set(relayer, entry.commitment);
-    if (replaced) warn(`Relayers keep your latest ${relayer.offer.encrypted_per_account} entries. To win with an older one, submit it again.`);
+    this.isKept ||= !isDropped;
+    if (replaced && !isDropped && !this.isInvited) {
+      warn(relayer.isCurrent ? REPLACES : `The relayer ${relayer.url} keeps only your latest three entries. To win with an older one, submit it again.`);
+    }
     if (relayer.isOwner) warn(`The competition's owner runs the relayer ${relayer.url}, so it can read your entry, and could register a copy.`);
   }
 
@@ -65,10 +78,13 @@ export class Leaver {
     const { id, minGain, market } = this.project;
     const ciphertext = encryptEntry(this.releaseKey, this.model, ticket.salt);
     const fileHash = sha256(ciphertext);
-    const signature = await relayer.sign("EncryptedEntry", { projectId: id, commitment, fileHash, isPrivate: 0 });
+    const [sequence, { score }] = [chooseSequence(findLatestSequence(relayer.status.entries.map((one) => one.sequence))), this];
+    const signature = await (relayer.isCurrent
+      ? relayer.signTerms(this.project, { commitment, fileHash, sequence, score })
+      : relayer.sign("EncryptedEntry", { projectId: id, commitment, fileHash, isPrivate: 0 }));
     const consent = await relayer.sign("Claim", { commitment, minGain, payer: relayer.address }, market.holdout.address);
     const fields = { commitment, file_hash: fileHash, is_private: false, signature, min_gain: Number(minGain), claim_signature: consent };
-    return relayer.post(`projects/${id}/encrypted`, fields, ciphertext);
+    return relayer.post(`projects/${id}/encrypted`, { ...fields, ...(relayer.isCurrent && { sequence, public_score: score }) }, ciphertext);
   }
 
   // Markets of 0.4.0 accept one claim per commitment, so a relayer's false claim would void a shared one.

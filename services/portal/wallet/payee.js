@@ -34,7 +34,7 @@ export async function preparePayee(wallet, relayers, project, payee) {
   await validateReceiver(wallet, project, payee);
   // The storage lists every wallet that a relayer may have, so that repeating a failed change cannot hide the failure.
   const [storage, key] = [openStorage(), `payees-${wallet.chainId}-${project.market.address}-${project.id}-${wallet.account}`];
-  const statuses = await Promise.all(relayers.map((relayer) => relayer.fetchStatus(project).catch(() => ({}))));
+  const statuses = relayers.map(({ status }) => status ?? {});
   const named = [payee, ...(storage.getItem(key)?.split(" ") ?? []), ...statuses.flatMap((status) => status.payee ?? [])];
   const wallets = [...new Set(named.map((one) => String(one).toLowerCase()))];
   storage.setItem(key, wallets.join(" "));

@@ -2,7 +2,9 @@
 import { zeroAddress } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 
+import { findLatestSequence, haveAllResponded, listScores, refreshStatuses } from "./candidates.js";
 import { shorten } from "./chain.js";
+import { selectCounting } from "./counting.js";
 import { WANTED_RELAYERS } from "./leaving.js";
 import { buildTypedData, chooseSequence, isRegistered } from "./relayer.js";
 import { parseJoinCode } from "./secrets.js";
@@ -14,21 +16,44 @@ export async function registerOpenly(relayers, project, entry, onQueued) {
   await sendForFree(relayers, (relayer) => relayer.register(project, entry).then(() => onQueued(relayer)), isDone);
 }
 
-// Register an entry in a competition by invitation. Return whether it took the slot of an earlier one.
-export async function registerByInvitation(relayers, project, { commitment }, { slots, joinCode }) {
+// Check the join code, and show it to the relayers. Return it signed, or null if the account has joined on chain.
+export async function join(relayers, project, joinCode) {
+  const [{ wallet }, { id, market }] = [relayers[0], project];
+  if ((await market.holdout.read("choiceOf", id, wallet.account))[1]) {
+    if (joinCode.trim()) await requireOwnCode(wallet, project, joinCode);
+    return null;
+  }
+  const code = await signAdmission(wallet, project, joinCode);
+  const results = await Promise.allSettled(relayers.filter((one) => one.isCurrent).map((one) => one.post(`projects/${id}/joins`, { code })));
+  if (results.length && results.every(({ reason }) => reason)) throw results[0].reason;
+  return code;
+}
+
+// Apply the competition's rule to the chain's choice and some `added` commitments, which must be stored by now.
+// Return the chain's choice before and after.
+export async function choose(relayers, project, added, { slots, countsBest, picks, scores, code }) {
   const [{ wallet }, { id, market }] = [relayers[0], project];
   const fetchChoice = () => market.holdout.read("choiceOf", id, wallet.account);
   const [before, known] = await fetchChoice();
-  if (known && joinCode.trim()) await requireOwnCode(wallet, project, joinCode);
-  if (before.includes(commitment)) return false;
-  const code = known ? null : await signAdmission(wallet, project, joinCode);
-  const choice = { commitments: [...before, commitment].slice(-slots), sequence: chooseSequence(known) };
+  await refreshStatuses(relayers, project);
+  const commitments = selectCounting([...before, ...added], { ...listScores(relayers), ...scores }, picks.commitments, slots, countsBest);
+  // A choice from a closed tab must not arrive later, and undo what this one reports.
+  const queued = findLatestSequence(relayers.map(({ status }) => status?.choice_sequence));
+  if (commitments.every((one) => before.includes(one)) && queued <= known && haveAllResponded(relayers)) return [before, before];
+  const choice = { commitments, sequence: chooseSequence(Math.max(queued, Number(known))) };
   const signature = await relayers[0].sign("Choice", { projectId: id, ...choice }, market.holdout.address);
-  const request = (relayer) => relayer.post(`projects/${id}/choices`, { choice, signature, code });
-  const sender = await sendForFree(relayers, request, async () => (await fetchChoice())[0].includes(commitment));
+  const request = async (relayer) => {
+    const own = await relayer.sign("RelayedChoice", { projectId: id, ...choice, code: code?.code ?? zeroAddress });
+    await relayer.post(`projects/${id}/choices`, { choice, signature, code, relayer_signature: own });
+  };
+  let [after, sequence] = [before, known];
+  const sender = await sendForFree(relayers, request, async () => {
+    [after, sequence] = await fetchChoice();
+    return sequence >= choice.sequence;
+  });
   // The other holder needs the signature only after a reorg.
   await Promise.allSettled(relayers.slice(0, WANTED_RELAYERS).filter((one) => one !== sender).map(request));
-  return before.length >= slots;
+  return [before, after];
 }
 
 // On a shared computer, the next student's entry would otherwise replace the previous one's.

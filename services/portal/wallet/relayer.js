@@ -1,6 +1,6 @@
 // Actions that a relayer (services/relayer) pays for: the wallet only signs messages. The relayer is untrusted, so every
 // value that moves money comes from the chain, and the chain confirms the result.
-import { getAddress } from "viem";
+import { getAddress, zeroHash } from "viem";
 
 import { isRejection, sleep } from "./chain.js";
 import { parseRecipient } from "./payments.js";
@@ -11,6 +11,11 @@ const TYPES = {
   Registration: "uint256 projectId,bytes32 commitment",
   Predictions: "uint256 projectId,bytes32 fileHash",
   EncryptedEntry: "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate",
+  EntryTerms:
+    "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate,uint32 minGain,uint64 work,uint8 hasScore,int64 publicScore,uint64 sequence",
+  EntryPredictions: "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isLeft",
+  Picks: "uint256 projectId,bytes32[] commitments,uint64 sequence",
+  RelayedChoice: "uint256 projectId,bytes32[] commitments,uint64 sequence,address code",
   EntryNote: "uint256 projectId,bytes32[] commitments,bytes32 fileHash,string text,uint40 time",
   Join: "uint256 projectId,address account",
   Choice: "uint256 projectId,bytes32[] commitments,uint64 sequence",
@@ -29,7 +34,7 @@ export class Relayer {
     session.dialog.say("Asking the relayer…");
     const relayer = Object.assign(new Relayer(), session, { listedUrl: url, url: url.replace(/\/+$/, "") });
     const { address, protocol } = await relayer.request("relayer");
-    return Object.assign(relayer, { address: getAddress(address), takesPayees: protocol >= 2 });
+    return Object.assign(relayer, { address: getAddress(address), takesPayees: protocol >= 2, isCurrent: protocol >= 3 });
   }
 
   request(path, options = {}) {
@@ -49,6 +54,12 @@ export class Relayer {
     this.dialog.throwIfClosed();
     if (!this.wallet.hasOwnKey) this.dialog.say("Sign the message in your wallet. It costs nothing.");
     return this.wallet.sign(buildTypedData(primaryType, message), verifyingContract);
+  }
+
+  // Sign everything about an upload that the relayer acts on. `score` is the entry's public one, if it has any.
+  signTerms({ id, minGain }, { commitment, fileHash, sequence, score }) {
+    const scored = { hasScore: Number(score !== undefined), publicScore: score ?? 0 };
+    return this.sign("EntryTerms", { projectId: id, commitment, fileHash, isPrivate: 0, minGain, work: 0, ...scored, sequence });
   }
 
   fetchStatus({ id }) {
@@ -125,6 +136,10 @@ export async function leaveUnencrypted(session, url, project, { ticket, commitme
   const claim = { commitment, minGain: project.minGain, payer: relayer.address };
   const signature = await relayer.sign("Claim", claim, project.market.holdout.address);
   const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
+  if (relayer.isCurrent) {
+    const terms = { commitment, fileHash: zeroHash, sequence: chooseSequence(0) };
+    Object.assign(fields, { is_private: false, sequence: terms.sequence, terms_signature: await relayer.signTerms(project, terms) });
+  }
   await relayer.post(`projects/${project.id}/claims`, fields, content);
   await relayer.sendPrizeTo(project, session.wallet.account);
 }

@@ -2,7 +2,7 @@
 import { findOrCreateAccount } from "./account.js";
 import { connectWithKey, explain } from "./chain.js";
 import { create } from "./dialog.js";
-import { enterForFree } from "./free_entry.js";
+import { enterForFree, pickEntry } from "./free_entry.js";
 import { encodeLookup } from "./lookup.js";
 import { parseRecipient } from "./payments.js";
 import { IdIndex, readPredictions } from "./predictions.js";
@@ -14,6 +14,8 @@ import { readBytes } from "./uploads.js";
 
 const MAX_FILE_MIB = 200; // a tab needs about ten times as much memory
 const REFRESH_MS = 5_000;
+const NOT_COUNTED =
+  "This entry does not count: your best public score or your picks come first, and those entries still count. To use this one instead, pick it.";
 
 const find = (id) => document.getElementById(id);
 const prevent = (event) => event.preventDefault();
@@ -29,6 +31,9 @@ export class UploadForm {
     form.addEventListener("submit", (event) => {
       event.preventDefault();
       this.#submit();
+    });
+    find("own-entries").addEventListener("click", ({ target: { dataset } }) => {
+      if (dataset.pick) this.#run((status) => this.#pick(dataset.pick, !dataset.isPicked, status));
     });
     document.addEventListener("dragover", prevent);
     document.addEventListener("drop", (event) => {
@@ -52,14 +57,38 @@ export class UploadForm {
     this.#showEntries();
   }
 
-  async #submit() {
+  #submit() {
     const { form } = this;
-    const [fields, status] = [Object.fromEntries(new FormData(form)), new Status(form.dataset)];
+    const fields = Object.fromEntries(new FormData(form));
+    return this.#run(async (status) => {
+      const result = await this.#enter(fields, status);
+      for (const name of ["predictions", "note", "joinCode"]) if (form.elements[name]) form.elements[name].value = "";
+      form.elements.isPicked.checked = false;
+      return result;
+    });
+  }
+
+  async #pick(commitment, isPicked, status) {
+    const session = { wallet: connectWithKey(findOrCreateAccount().key, this.network), dialog: status };
+    const counts = await pickEntry(session, commitment, isPicked, this.#rule);
+    const state = !counts ? "does not count" : `counts, ${isPicked ? "whatever you submit later" : "until a later one replaces it"}`;
+    return [counts ? "good" : "warn", `That entry ${state}. The list shows this within a minute.`];
+  }
+
+  get #rule() {
+    const { project, slots, countsBest } = this.form.dataset;
+    return { project, slots: Number(slots), countsBest: Boolean(countsBest) };
+  }
+
+  // Run one action at a time, and show the tone and text that it returns.
+  async #run(action) {
+    const { form } = this;
+    if (form.querySelector("fieldset").disabled) return;
+    const status = new Status(form.dataset);
     form.querySelector("fieldset").disabled = true;
     addEventListener("beforeunload", prevent);
     try {
-      status.finish("good", await this.#enter(fields, status));
-      for (const name of ["predictions", "note", "joinCode"]) if (form.elements[name]) form.elements[name].value = "";
+      status.finish(...(await action(status)));
     } catch (error) {
       status.finish("bad", explain(error));
     }
@@ -74,12 +103,12 @@ export class UploadForm {
     const files = await this.#convert(fields.predictions, status);
     const { key, address } = findOrCreateAccount();
     if (!this.address) this.onNewAccount();
-    const { project, slots, releaseKey } = this.form.dataset;
+    const { releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
-    const options = { project, slots: Number(slots), releaseKey, payee, name, note, joinCode: fields.joinCode };
-    const isProvisional = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
+    const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, note, joinCode: fields.joinCode };
+    const { counts, isProvisional } = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
     if (payee) openStorage().setItem(`payee-${address}`, payee);
-    return describeResult(payee, address, isProvisional);
+    return counts ? ["good", describeResult(payee, address, isProvisional)] : ["warn", NOT_COUNTED];
   }
 
   #parsePayee(text, status) {
@@ -123,6 +152,7 @@ export class UploadForm {
     if (!response?.ok) return;
     const section = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("entries");
     if (address !== this.address) return;
+    for (const button of section.querySelectorAll("[data-pick]")) button.hidden = false;
     if (section.innerHTML !== this.#shownEntries) find("own-entries").replaceChildren(section);
     [this.#shownEntries, find("own-entries").hidden] = [section.innerHTML, false];
   }
@@ -165,14 +195,18 @@ class Status {
     find("upload-warnings").replaceChildren(...items);
   }
 
-  showPlace({ place, entrants, score, best_score: best, step, baseline, uploads_left: left, looks_shuffled: isShuffled }) {
+  showPlace(placement) {
+    find("upload-place").textContent = `Place ${formatCount(placement.place)} of ${formatCount(placement.entrants)}`;
+    this.showScore(placement);
+  }
+
+  showScore({ score, best_score: best, step, baseline, uploads_left: left, looks_shuffled: isShuffled }) {
     const facts = [
       `This entry: ${this.metric} ${this.#format(score, step)}`,
-      best !== score && `Your best: ${this.#format(best, step)}`,
+      best !== score && `Your best that counts: ${this.#format(best, step)}`,
       baseline && `Baseline: ${this.#format(baseline.score, baseline.step)}`,
       `${formatCount(left, "upload")} left today`,
     ];
-    find("upload-place").textContent = `Place ${formatCount(place)} of ${formatCount(entrants)}`;
     find("upload-score").textContent = facts.filter(Boolean).join(" · ");
     if (isShuffled) this.warn(this.shuffled);
   }

@@ -188,9 +188,14 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
     await contest.market.rpc.call("anvil_setBalance", address, hex(ETHER))
     assert "pays the gas" not in await run("bob", f"submission submit 1 good.txt --join {bob} --name Bob")
     for user in ("ada", "bob"):
-        assert "which no longer counts" in await run(user, "submission submit 1 poor.txt --force")
+        worse = await run(user, "submission submit 1 poor.txt --force")
+        assert "does not count, because another of your entries has the best public score" in worse
+        assert "counts no" in worse
     good, poor = counting = await list_counting("ada")
-    assert counting == {good: False, poor: True}
+    assert counting == {good: True, poor: False}
+    assert await list_counting("ada", poor[:20]) == {good: False, poor: True}
+    assert await list_counting("ada", "--latest") == counting
+    assert "picked 2" in await run("bob", "submission choose 1 2 --tickets another-machine")
     [listed] = json.loads(await run("bob", "submission list --json"))
     assert [(one["status"], one["public_score"] < 0) for one in listed["entries"]] == [
         ("not counted", True),

@@ -1,4 +1,4 @@
-"""Runs the client, gateway and relayer of 0.4.0, from git, against those of this release, on contracts 0.4.0."""
+"""Runs the client, gateway and relayer of earlier releases, from git, against those of this release."""
 
 import asyncio
 import os
@@ -8,6 +8,7 @@ from asyncio.subprocess import Process
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 import aiohttp
@@ -18,23 +19,27 @@ from devnet.parts.ports import find_free_port
 from tests.kit.chain.competition import ENTRANTS, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, TestMarket, Verdict
 from tests.kit.paths import ROOT
-from tests.kit.relayer import FUNDS, RELAYER, RELAYER_KEY
+from tests.kit.relayer import BOARD_ARTEFACTS, FUNDS, LABELS, RELAYER, RELAYER_KEY, add_release_key
 from tests.kit.released_code import extract_release
 from tests.kit.runbooks import create_denylist, take_down
+from tests.kit.scoring.artefacts import square_parameters
 from tests.kit.scoring.evaluator_service import wait_until_ready
 from tests.kit.store.stores import serve_store
 from tests.kit.uploads import build_large_model, prepare_for
 from tests.kit.waiting import until, within
-from zarathustra.chain.contract_releases import FOURTH
+from zarathustra.chain.contract_releases import FIFTH, FOURTH
 from zarathustra.chain.deployments.deploy import add_gateways
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import OperatorId
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.relaying.client import RelayerClient
 from zarathustra.sdk.competitions.entrant.positions import list_tickets
+from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
@@ -73,6 +78,13 @@ async def main():
 globals().update(pickle.loads(pathlib.Path("variables").read_bytes()))
 asyncio.run(main())
 """
+ENTER_ALL = """from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition
+        from zarathustra.sdk.submissions.tickets import TicketFolder
+        for project, code in codes.items():
+            options = EntryOptions(pay_to=b"w" * 20, join_code=code)
+            folder = TicketFolder(pathlib.Path("tickets"))
+            for model in models:
+                await enter_competition(client, folder, project, model, options, print)"""
 
 
 @dataclass(frozen=True)
@@ -96,7 +108,7 @@ class Programs:
             await within(process.wait())
 
     async def use_sdk(self, statement: str, **variables: object) -> None:
-        variables["key"] = int.from_bytes(ACCOUNTS[OWNER].reveal())
+        variables.setdefault("key", int.from_bytes(ACCOUNTS[OWNER].reveal()))
         (self.contest.folder / "variables").write_bytes(pickle.dumps(variables))
         async with self.start(USE_SDK.format(statement)) as process:
             assert await asyncio.wait_for(process.wait(), CLIENT_SECONDS) == 0
@@ -187,6 +199,44 @@ async def test_old_peer_does_not_take_a_takedown_for_absence(market: TestMarket,
     async with new.serve_gateway(others, DENYLIST_FILE=str(denylist)), old.serve_gateway([last], address=private):
         await until(is_unlisted_file_absent)
         assert await pull(CID) == "unavailable"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("market", [FIFTH], ids=["0.5.0"], indirect=True)
+@pytest.mark.parametrize("is_client_old", [False, True], ids=["old_relayer", "old_client"])
+async def test_best_entry_is_kept_between_this_release_and_0_5_0(
+    market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
+) -> None:
+    market = replace(market, record=await add_gateways(market.owner, market.rpc, market.record))
+    contest = add_release_key(Contest(market, "", tmp_path, BOARD_ARTEFACTS))
+    old, new = (Programs(code, contest, anvil.url) for code in (extract_release("d67618dc", tmp_path / "old"), ROOT))
+    client, server = (old, new) if is_client_old else (new, old)
+    address, account = f"127.0.0.1:{find_free_port()}", contest.entrant(0).address
+    relayer = RelayerClient(f"http://{address}", market.deployment, may_be_local=True)
+    write_files(contest, anvil.url, relayer.url)
+    settings = {"RELAYER_KEY_FILE": "relayer.json", "RELAYER_KEY_PASSWORD": PASSWORD, "DATA_DIR": "relayer"}
+    settings |= {"MAX_BONDS": "ETH=10", "EVALUATOR_ADDRESS": "unix:/unused", "BATCH_SECONDS": "0"}
+    await market.rpc.call("anvil_setBalance", f"0x{RELAYER.hex()}", hex(FUNDS))
+
+    async with new.serve_gateway([keys.operator_id for keys in OPERATOR_KEYS]):
+        async with server.serve("relayer", address, **settings):
+            for slots in (0, 1):
+                project = contest.artefacts, await contest.add_deadline(replace(PRIZE_TERMS, invited_entries=slots))
+                await new.use_sdk(
+                    "await publish_project(client, *project, test_set=rows)", project=project, rows=contest.test_set
+                )
+                await market.certify(Verdict())
+                await relayer.put_labels(slots + 1, LABELS)
+            [invitation] = await invite(replace(contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 2, 1)
+            models, key = [square_parameters(noise=one / 5) for one in range(4)], int.from_bytes(ENTRANTS[0].reveal())
+            await client.use_sdk(ENTER_ALL, key=key, models=models, codes={1: None, 2: invitation.code})
+        async with new.serve("relayer", address, **settings):  # this upgrades an old relayer's database
+            entered, invited = [(await relayer.fetch_history(one, account)).rows for one in (1, 2)]
+            [shown] = (await relayer.fetch_board(2)).rows
+    assert [row.is_stored for row in entered] == [True, False, True, True]
+    counting = invited[-1 if is_client_old else 0]  # an old client always chooses its latest entry
+    assert (await contest.reader.holdout.fetch_choice(2, account)).commitments == (counting.commitment,)
+    assert (counting.is_stored, counting.public_score) == (True, shown.score)
 
 
 def write_files(contest: Contest, rpc_url: str, relayer_url: str) -> None:

@@ -1,6 +1,7 @@
 // Runs functions of the portal's script. Reads a JSON list of calls, and prints each one's result or error.
 import { json } from "node:stream/consumers";
 
+import { selectCounting } from "../../../services/portal/wallet/counting.js";
 import { encodeLookup } from "../../../services/portal/wallet/lookup.js";
 import { IdIndex, readPredictions } from "../../../services/portal/wallet/predictions.js";
 import * as secrets from "../../../services/portal/wallet/secrets.js";
@@ -8,6 +9,7 @@ import * as secrets from "../../../services/portal/wallet/secrets.js";
 const toHex = (bytes) => Buffer.from(bytes).toString("hex");
 const functions = {
   ...secrets,
+  selectCounting,
   encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
   convert(template, sample, file) {
     const warnings = [];

@@ -1,4 +1,4 @@
-"""`zarathustra submission choose`: the entries that count in a competition by invitation."""
+"""`zarathustra submission choose`: the entries that count in a competition."""
 
 from functools import partial
 
@@ -17,7 +17,9 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 @click.command()
 @click.argument("project_id", type=ID)
 @click.argument("entries", nargs=-1)
-@click.option("--latest", is_flag=True, help="Undo your choice, so that your latest entries count again.")
+@click.option(
+    "--default", "--latest", "latest", is_flag=True, help="Undo your picks, so that the competition's rule decides."
+)
 @tickets_option
 @signing_options
 def choose(
@@ -29,18 +31,19 @@ def choose(
     latest: bool,
     as_json: bool,
 ) -> None:
-    """Choose which of your entries count in a competition by invitation. Without ENTRIES, list them, the oldest first.
+    """Choose which of your entries count in a competition. Without ENTRIES, list them, the oldest first.
 
-    Name an entry by the start of the CID that `submit` printed. Later submissions from this machine do not replace a
-    chosen entry. You can choose again until the deadline.
+    By default, your best public score counts, and your latest entries where there is room. Name an entry by its number
+    in `submission list`, or by the start of its CID. Later submissions do not replace it. You can choose again until
+    the deadline.
     """
     if entries and latest:
-        raise click.UsageError("name entries or use --latest, but not both")
+        raise click.UsageError("name entries or use --default, but not both")
     names, notify = entries if entries or latest else None, partial(print_notice, Steps(as_json=as_json))
     counts = act(
         network, account.unlock(), lambda client: choose_entries(client, tickets, ProjectId(project_id), names, notify)
     )
     if as_json:
         echo_json([{"parameters_cid": cid, "counts": value} for cid, value in counts.items()])
-    else:
+    elif counts:
         echo_table(("entry", "counts"), [(cid, "yes" if value else "no") for cid, value in counts.items()])

@@ -35,7 +35,9 @@ async def register_model(
     options = options or EntryOptions()
     entry = await enter_competition(client, tickets, project_id, parameters, options, partial(print_notice, steps))
     ticket, path = entry.ticket, tickets.path / entry.ticket.name
-    steps.add("entry", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
+    steps.add("entry", ticket.parameters_cid, parameters_cid=ticket.parameters_cid, counts=entry.counts)
+    if not entry.counts:
+        steps.add("counts", "no; your other entries do")
     steps.add("ticket", path, ticket=str(path))
     terms = await fetch_prize_terms(client.reader, project_id)
     steps.add("prize", wrap(terms.describe(), indent=INDENT))

@@ -203,7 +203,7 @@ class ProjectHandle:
                 entry = await enter_competition(client, tickets, self.project_id, content, options, log_notice)
                 entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
                 position = await add_units(client.reader, await entrant.resume(until_final=wait))
-                return replace(position, placement=entry.placement)
+                return replace(position, placement=entry.placement, counts=entry.counts)
             options.require_defaults(self.project_id)
             entered = await enter(client, tickets, self.project_id, content)
             if wait:
@@ -266,19 +266,21 @@ class ProjectHandle:
 
         return self.network.act(take_steps)
 
-    def choose(self, entries: Sequence[str] | None = None) -> Mapping[Cid, bool]:
-        """Choose which of your entries count in a competition by invitation. Later ones do not replace them.
+    def choose(self, entries: Sequence[str | int] | None = None) -> Mapping[Cid, bool]:
+        """Choose which of your entries count in a competition. Later ones do not replace them.
 
         Args:
-            entries: Their CIDs. With an empty list, your latest entries count again. If omitted, nothing changes.
+            entries: Their CIDs, or their numbers in `list_entries`. With an empty list, the competition's rule decides
+                again. If omitted, nothing changes.
 
         Returns:
-            Whether each of your entries counts, by CID, the oldest first.
+            Whether each entry on this machine counts, by CID, the oldest first.
 
         Raises:
-            Invalid: An entry is not on this machine, there are too many, or the deadline has passed.
+            Invalid: Neither this machine nor a relayer has an entry, there are too many, or the deadline has passed.
         """
-        names = [entries] if isinstance(entries, str) else entries
+        listed = [entries] if isinstance(entries, str | int) else entries
+        names = None if listed is None else [str(one) for one in listed]
         return self.network.act(
             lambda client, tickets: choose_entries(client, tickets, self.project_id, names, log_notice)
         )

@@ -135,7 +135,9 @@ def _open_copies() -> LocalTestSetStore:
     return LocalTestSetStore(find_folder() / "test-sets")
 
 
-async def post_predictions(client: Client, project_id: ProjectId, model: bytes) -> tuple[Placement | None, bytes]:
+async def post_predictions(
+    client: Client, project_id: ProjectId, model: bytes, commitment: bytes = b"", *, is_left: bool = False
+) -> tuple[Placement | None, bytes]:
     """Predict the public rows on this machine, and send only these predictions to the leaderboard's relayer.
 
     Returns the placement and the predictions' keccak, or None and zeros if the competition has no public leaderboard.
@@ -145,7 +147,8 @@ async def post_predictions(client: Client, project_id: ProjectId, model: bytes) 
         return None, ZERO32
     relayer = await find_leaderboard_host(reader.network, project_id)
     file = await _predict(reader, await fetch_spec(reader, project_id, "architecture", "evaluator"), split, model)
-    return await (await sign_in(client, relayer)).put_predictions(project_id, file), keccak(file)
+    account = await sign_in(client, relayer)
+    return await account.put_predictions(project_id, file, commitment, is_left=is_left), keccak(file)
 
 
 async def _predict(reader: Reader, spec: ProjectSpec, split: LeaderboardSplit, model: bytes) -> bytes:

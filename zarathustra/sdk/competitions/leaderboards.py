@@ -146,6 +146,8 @@ def describe_placement(placement: Placement, measure: Measure) -> str:
     place = f"place {placement.place:,} of {placement.entrants:,}"
     if placement.best_score > placement.score:
         place = f"your best, {show(placement.best_score)}, has {place}"
+    elif placement.best_score < placement.score:
+        place = f"the entry that counts, with {show(placement.best_score)}, has {place}"
     left = f" ({placement.uploads_left} more scores today)" if placement.uploads_left < FEW_UPLOADS else ""
     return f"{show(placement.score)} on the public rows: {place}{left}"
 

@@ -19,7 +19,7 @@ from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMAT, Archit
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
-from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.metadata import declare_counting, parse_metadata
 from zarathustra.formats.metadata_changes import has_other_terms
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
@@ -216,6 +216,7 @@ async def _publish_competition(
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
     await validate_baseline_on_test_set(artefacts, test_set)
+    artefacts = await _declare_counting(client, artefacts, terms, payment)
     async with _storing_project(client, artefacts, payment, test_set_bytes=len(test_set)):
         project_id = await _create_project(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
         guaranteed = terms.guaranteed if rules else None
@@ -223,6 +224,16 @@ async def _publish_competition(
             client, project_id, test_set, terms.deadline, guaranteed=guaranteed, slots=terms.invited_entries
         )
     return project_id
+
+
+async def _declare_counting(client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None) -> Artefacts:
+    """Add the rule for entries to a folder that lacks it, unless an earlier release has paid for the project."""
+    declared = replace(artefacts, metadata=declare_counting(artefacts.metadata))
+    if declared.metadata == artefacts.metadata or not await _is_paid(client, payment):
+        return declared
+    project_id = await _create_project(client, declared, terms, payment, gate=get_newest_holdout(client.reader))
+    published = (await client.reader.market.fetch_project(project_id)).params.metadata_cid
+    return artefacts if published == compute_cid(artefacts.metadata) else declared
 
 
 @asynccontextmanager

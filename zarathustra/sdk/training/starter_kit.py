@@ -105,7 +105,12 @@ async def build_starter_kit(
         prize = replace((await fetch_prize_terms(reader, project_id)).prize, measure=measure)
         release = reader.network.deployment.get_release(project_id)
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
-        brief = replace(brief, has_relayer=bool(reader.network.relayers), has_release_key=about.release_key is not None)
+        brief = replace(
+            brief,
+            has_relayer=bool(reader.network.relayers),
+            has_release_key=about.release_key is not None,
+            counts_best=about.counts_best,
+        )
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")

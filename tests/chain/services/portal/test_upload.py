@@ -86,6 +86,42 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         await until(is_paid)
 
 
+async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_another(
+    anvil: Anvil, market: TestMarket, tmp_path: Path
+) -> None:
+    draft = build(tmp_path, SOLUTION, metric="auc", is_invited=True)
+    terms = parse_terms(draft.terms.decode(), await open_account(market, ACCOUNTS[OWNER]).reader.market.fetch_limits())
+    async with open_upload_scene(market, anvil.url, tmp_path, draft, terms, 375) as scene:
+        visitor, relayer = scene.visitor, scene.relayers[0].client
+
+        async def find_counting() -> int:
+            """Return the number of the entry that the chain has, after checking that the leaderboard shows it."""
+            [shown] = (await relayer.fetch_board(1)).rows
+            [chosen] = (await scene.contest.reader.holdout.fetch_choice(1, shown.account)).commitments
+            rows = (await relayer.fetch_history(1, shown.account)).rows
+            index = [row.commitment for row in rows].index(chosen)
+            assert (rows[index].public_score, rows[index].is_stored) == (shown.score, True)
+            return index + 1
+
+        (invitation,) = await invite(replace(scene.contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 1)
+        await visitor.follow("Submit predictions")
+        assert "Your entry counts" in await scene.submit(predict(1).to_csv(), joinCode=invitation.code)
+        assert "This entry does not count" in await scene.submit(predict(5).to_csv())
+        await visitor.inspect("not counted")
+        for path in ("encrypted", "choices"):
+            await visitor.tab.route(f"**/{path}*", lambda route: route.fulfill(status=403, json={}))
+            assert "Place" not in await scene.submit(predict(0.3).to_csv())
+            await visitor.tab.unroute(f"**/{path}*")
+            assert await find_counting() == 1
+        await visitor.press("Pick entry 2")
+        await visitor.tab.get_by_text("That entry counts, whatever you submit later").wait_for()
+        assert "This entry does not count" in await scene.submit(predict(0.3).to_csv())
+        assert await find_counting() == 2
+        await visitor.press("Unpick entry 2")
+        await visitor.tab.get_by_text("That entry does not count").wait_for()
+        assert await find_counting() == 3
+
+
 @pytest.mark.slow
 async def test_student_joins_with_a_code_and_goes_on_from_a_backup(
     anvil: Anvil, market: TestMarket, tmp_path: Path
@@ -114,6 +150,7 @@ async def test_student_joins_with_a_code_and_goes_on_from_a_backup(
         await visitor.inspect("a first try")
         assert all(await count_held(scene, compute_address(parse_secret(backup.decode()))))
 
+        await visitor.tab.check("#upload [name=isPicked]")  # without a score, it would not replace the best entry
         await visitor.tab.route(f"{scene.relayers[0].url}/**", lambda route: route.abort())
         result = await scene.submit(predict(0.4).to_csv())
         assert [

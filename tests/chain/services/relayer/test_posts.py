@@ -46,7 +46,7 @@ async def test_updates_are_dated_by_the_chain_and_outlast_a_new_description(cont
     listing = await fetch_listing(contest.reader, 1)
     assert (listing.announcement, listing.updated_at) == ("One\nTwo", edited.time)
     latest = json.loads(await contest.market.artefacts.fetch(linked.metadata_cid, max_bytes=1 << 14))
-    assert latest.keys() - published.keys() <= {"links"}  # release 0.1.0 rejects new keys
+    assert latest.keys() - published.keys() <= {"links", "countsBest"}  # publishing adds the rule for entries
 
 
 async def test_subscribers_get_each_announcement_once_up_to_a_daily_limit(contest):

@@ -8,6 +8,7 @@ import sys
 import warnings
 from collections.abc import Iterator
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from services.portal.entry_template import build_template
 from tests.kit.paths import ROOT
 from tests.kit.portal.packages import find_package
 from tests.kit.prediction_files import build, get_template, make_solution
+from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
 from zarathustra.kinds.predictions.entries import Template, convert_predictions
@@ -209,3 +211,15 @@ def test_browser_has_the_same_secrets_salts_codes_and_ciphertexts() -> None:
         ("encryptEntry", "0x" + public.hex(), model.hex(), "0x" + salt): ciphertext.hex(),
     }
     assert run_script(*expected) == list(expected.values())
+
+
+def test_browser_selects_the_same_entries_as_the_command_line() -> None:
+    calls, expected = [], []
+    for values, picks, slots, counts_best in product(
+        product((None, -1, 0), repeat=4), ("", "a", "bd", "abx"), (1, 2, 3), (True, False)
+    ):
+        scores = {name: score for name, score in zip("abcd", values, strict=True) if score is not None}
+        calls.append(("selectCounting", [*"abcd"], scores, [*picks], slots, counts_best))
+        candidates = [Candidate(name, number, scores.get(name)) for number, name in enumerate("abcd")]
+        expected.append([*select_counting(candidates, picks, slots=slots, counts_best=counts_best)])
+    assert run_script(*calls) == expected

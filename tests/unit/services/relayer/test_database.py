@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from services.relayer.board_rows import name_predictions
 from services.relayer.database import FILE_NAME, Database
 from services.relayer.model import NOT_CHOSEN, REPLACED, UNREADABLE, WRONG_KEY
 from services.relayer.settings import Settings
@@ -50,11 +51,34 @@ def test_default_limit_holds_three_models_of_5_mib_from_each_of_1000_entrants(tm
         assert database.measure_room(1) > 3_000 * (5 << 20)
 
 
-def test_version_1_is_upgraded_to_the_current_tables_with_its_amounts(tmp_path):
-    def list_columns(database):
-        query = "SELECT tbl_name, info.* FROM sqlite_master, pragma_table_info(sqlite_master.name) AS info"
-        return set(map(tuple, database.read(query)))
+def list_columns(database):
+    query = "SELECT tbl_name, info.* FROM sqlite_master, pragma_table_info(sqlite_master.name) AS info"
+    return set(map(tuple, database.read(query)))
 
+
+def test_version_2_is_upgraded_with_its_predictions_and_the_order_of_its_models(tmp_path):
+    with closing(sqlite3.connect(tmp_path / FILE_NAME)) as old, old:
+        old.executescript(Path(__file__).with_name("schema_2.sql").read_text())
+        old.executescript(
+            "INSERT INTO uploads VALUES (1, x'aa', x'0b', -1, 7), (1, x'aa', x'0c', -2, 8), (2, x'aa', x'0c', -2, 8);"
+            "INSERT INTO board VALUES (1, x'aa', -1, 7, x'0b', x'51'), (2, x'aa', -2, 8, x'0c', x'52');"
+            "INSERT INTO files VALUES (1, 'predictions/aa', 1, x'31'), (2, 'predictions/aa', 1, x'32');"
+        )
+        old.executemany(
+            "INSERT INTO models (commitment, min_gain, signature, is_early, sender, file, cid, salt, obstacle,"
+            " attempts, problem) VALUES (?, 1, x'', 1, x'', '', '', x'', '', 0, '')",
+            ["z", "a"],
+        )
+    for _start in range(2):
+        with open_database(tmp_path) as database, open_database(tmp_path / "new") as new:
+            assert list_columns(database) == list_columns(new)
+            assert dict(database.read("SELECT commitment, sequence FROM models")) == {"z": 1, "a": 2}
+            assert [row[0] for row in database.read("SELECT signature FROM uploads")] == [b"Q", None, b"R"]
+            assert database.read_file(1, name_predictions(b"\xaa", b"\x0b")) == b"1"
+            assert database.read_file(2, name_predictions(b"\xaa", b"\x0c")) == b"2"
+
+
+def test_version_1_is_upgraded_to_the_current_tables_with_its_amounts(tmp_path):
     with closing(sqlite3.connect(tmp_path / FILE_NAME)) as old, old:
         old.executescript(Path(__file__).with_name("schema_1.sql").read_text())
         for number, (project_id, state, ended_at) in enumerate(

@@ -21,7 +21,7 @@ from zarathustra.drafting.parts import Parts
 from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import Measure
-from zarathustra.formats.metadata import RELEASE_KEY, link_preprocessing, set_leaderboard
+from zarathustra.formats.metadata import RELEASE_KEY, declare_counting, link_preprocessing, set_leaderboard
 from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
 from zarathustra.formats.spec import ProjectSpec
@@ -164,7 +164,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     metadata = link_preprocessing(metadata, compute_cid(preprocessing))
     board = parts.leaderboard
     split, inputs, labels = seal_leaderboard(board.tensors, secrets.labels_salt) if board else (None, b"", b"")
-    spec = spec.extend(metadata=set_leaderboard(metadata, split))
+    spec = spec.extend(metadata=declare_counting(set_leaderboard(metadata, split)))
     rules = describe_entry_rules(measure, margin=prize.min_gain, invited_entries=options.invited_entries)
     if prize != NOTHING:
         rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {measure.entry.licensed}"

@@ -1,56 +1,154 @@
-"""Lists and changes the entries that count in a competition by invitation."""
+"""Lists and changes the entries that count."""
 
 from collections.abc import Sequence
 
-from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid
+from zarathustra.core.competition import Choice, Competition, Phase
+from zarathustra.core.competition.counting import RELAYED_SLOTS
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
-from zarathustra.sdk.competitions.entrant.joining import fill_slots
-from zarathustra.sdk.competitions.entrant.positions import list_tickets
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.history import EntryStatus
+from zarathustra.relaying.messages import choose_sequence
+from zarathustra.sdk.competitions.entrant.candidates import find_picks
+from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
+from zarathustra.sdk.competitions.entrant.positions import fetch_entries, list_tickets
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
-from zarathustra.sdk.competitions.entrant.registration import leave_models
+from zarathustra.sdk.competitions.entrant.registration import leave_models, save_rule
+from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
+from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetch_views
+from zarathustra.sdk.competitions.leaderboards import require_competition
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.submissions.retrying import Notify
-from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.sdk.network.relayers import ask_relayers, choose_error, sign_in
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, skip_repeats
+from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
 async def choose_entries(
     client: Client, folder: TicketFolder, project_id: ProjectId, names: Sequence[str] | None, notify: Notify
 ) -> dict[Cid, bool]:
-    """Make the named entries count, whatever is submitted later. The latest entries fill the other slots.
+    """Make the named entries count, whatever is submitted later. The competition's rule fills the other slots.
 
-    Nothing changes if `names` is None. Returns whether each local entry counts on chain, the oldest first.
+    A name is the start of a CID, or a number from the account's list of entries. Nothing changes if `names` is None.
+    Returns whether each local entry counts, the oldest first.
     """
-    competition, tickets = (
-        await client.reader.holdout.fetch_competition(project_id),
-        list_tickets(client, folder, project_id),
-    )
-    if not competition.slots:
-        raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is not by invitation, so all of your entries count")
-    if not tickets:
+    competition = await require_competition(client.reader, project_id)
+    chooser = _Chooser(client, folder, project_id, competition, skip_repeats(notify))
+    if not chooser.tickets and names is None:
         raise Invalid(Reason.BAD_TICKET, f"this account has no open ticket for project {project_id} in {folder.path}")
-    if names is not None:
-        pinned = tuple(dict.fromkeys(_find_ticket(tickets, name).commitment for name in names))
-        if len(pinned) > competition.slots:
-            raise Invalid(Reason.BAD_ARGUMENT, f"at most {competition.slots} of your entries can count")
-        if competition.phase is not Phase.REGISTRATION:
+    picked = () if names is None else await chooser.pick(names)
+    counting = await chooser.fetch_counting()
+    if not counting.issuperset(picked):
+        raise Retry(Reason.RELAYER_FAILED, "an entry that you have picked does not count yet: submit its file again")
+    if names:
+        notify(Notice("picked", ", ".join(names)))
+    return {ticket.parameters_cid: ticket.commitment in counting for ticket in chooser.tickets}
+
+
+class _Chooser:
+    """One account's picks in one competition."""
+
+    def __init__(
+        self, client: Client, folder: TicketFolder, project_id: ProjectId, competition: Competition, notify: Notify
+    ) -> None:
+        self.tickets = list_tickets(client, folder, project_id)
+        self._client = client
+        self._reader = client.reader
+        self._project_id = project_id
+        self._competition = competition
+        self._notify = notify
+        self._place = client, folder, project_id, notify
+        self._file = ChoiceFile(client.reader, client.address, folder, project_id)
+        self._registrar = Registrar(*self._place)
+
+    async def fetch_counting(self) -> set[bytes]:
+        """Return the commitments that are registered, without those that are meant for relayers but held by none."""
+        entries = await fetch_entries(self._reader, self._project_id, self._client.address, self.tickets)
+        if self._competition.slots:
+            return set(entries.chosen)
+        (views, _errors), choice = await self._fetch_views(), self._file.load()
+        local = [
+            one for one in entries.registered if not choice.is_left(one) or any(view.has_kept(one) for view in views)
+        ]
+        return {one.commitment for one in local} | {one for view in views for one in view.held}
+
+    async def pick(self, names: Sequence[str]) -> tuple[bytes, ...]:
+        slots = self._competition.slots or RELAYED_SLOTS
+        if self._competition.phase is not Phase.REGISTRATION:
             raise Invalid(Reason.WRONG_PHASE, "too late to choose: registration is closed")
-        local = [ticket.commitment for ticket in tickets]
-        current = (await client.reader.holdout.fetch_choice(project_id, client.address)).commitments
-        foreign = [one for one in current if one not in local]  # from another machine, which this one cannot bring back
-        commitments = fill_slots(pinned, (*local, *foreign), competition.slots)
-        await Registrar(client, folder, project_id, notify).choose(commitments)
-        ChoiceFile(client.reader, client.address, folder, project_id).update(pinned=pinned, pending=None)
-        await leave_models(client, folder, project_id, notify)
-    counting = (await client.reader.holdout.fetch_choice(project_id, client.address)).commitments
-    return {ticket.parameters_cid: ticket.commitment in counting for ticket in tickets}
+        if not self._reader.deployment.get_release(self._project_id).has_payer_claims:
+            raise Invalid(Reason.EARLIER_CONTRACTS, "this market has no picks: submit an entry again to make it count")
+        if len(picked := tuple(dict.fromkeys([await self._find(name) for name in names]))) > slots:
+            raise Invalid(Reason.BAD_ARGUMENT, f"at most {slots} of your entries can count")
+        await Relay(*self._place).choose_by_balance(self._competition)
+        await save_rule(self._reader, self._file, self._project_id)
+        views, errors = await self._fetch_views()
+        await self._send_picks(picked, views, errors)
+        if self._competition.slots:
+            await self._choose_on_chain(picked, views, errors)
+        await leave_models(*self._place)
+        counting = await self.fetch_counting()
+        for ticket in self.tickets:
+            if ticket.commitment in counting:  # the leaderboard has deleted the predictions of dropped entries
+                await self._registrar.scores.try_post(ticket)
+        return picked
 
+    async def _send_picks(
+        self, picked: tuple[bytes, ...], views: Sequence[RelayerView], errors: Sequence[ZarathustraError]
+    ) -> None:
+        async def send(relayer: RelayerClient) -> None:
+            await (await sign_in(self._client, relayer)).set_picks(self._project_id, picks)
 
-def _find_ticket(tickets: Sequence[Ticket], name: str) -> Ticket:
-    matches = [ticket for ticket in tickets if ticket.parameters_cid.startswith(name)]
-    if len(matches) != 1:
-        why = f"{len(matches)} of your entries start with {name!r}; `submission choose PROJECT` lists their CIDs"
-        raise Invalid(Reason.NOT_FOUND, why)
-    return matches[0]
+        picks = Choice(picked, choose_sequence(find_picks(self._file.load(), views).sequence))
+        self._file.update(pinned=picked, pinned_at=picks.sequence, pending=None)
+        _taken, refusals = await ask_relayers([view.client for view in views if view.is_current], send)
+        errors = [*errors, *(one for one in refusals.values() if one.reason is not Reason.NOT_FOUND)]
+        if errors or any(view.held and not view.is_current for view in views):
+            why = choose_error(errors).message if errors else "it runs an earlier release"
+            self._notify(build_warning(f"A relayer lacks your picks, so another machine could replace them: {why}."))
+
+    async def _choose_on_chain(
+        self, picked: Sequence[bytes], views: Sequence[RelayerView], errors: Sequence[ZarathustraError]
+    ) -> None:
+        current = (await self._reader.holdout.fetch_choice(self._project_id, self._client.address)).commitments
+        holders, choice = [view for view in views if view.held and view.is_current], self._file.load()
+        # One relayer alone could invent an entry with a high score.
+        agreed = set.intersection(*(view.held for view in holders)) if holders and not errors else set()
+        order = {one.commitment: choice.get_candidate(one).sequence for one in self.tickets}
+        order |= {
+            one.commitment: one.sequence for view in holders for one in view.status.entries if one.commitment in agreed
+        }
+        ordered = [*sorted(order, key=order.__getitem__), *(one for one in (*current, *picked) if one not in order)]
+        if not (wanted := self._registrar.select(ordered, views, self._competition.slots)):
+            raise Invalid(Reason.NOT_FOUND, f"this account has no entry in project {self._project_id}")
+        for ticket in self.tickets:
+            if ticket.commitment in set(wanted) - set(current):
+                await self._registrar.scores.try_post(ticket)
+                await self._registrar.store(ticket, *await self._fetch_views())
+        await self._registrar.choose(wanted, views)
+
+    async def _find(self, name: str) -> bytes:
+        if name.isascii() and name.isdigit():
+            return await self._find_listed(int(name))
+        matches = [ticket for ticket in self.tickets if ticket.parameters_cid.startswith(name)]
+        if len(matches) != 1:
+            why = f"{len(matches)} of your entries start with {name!r}; `submission choose PROJECT` lists their CIDs"
+            raise Invalid(Reason.NOT_FOUND, why)
+        return matches[0].commitment
+
+    async def _find_listed(self, number: int) -> bytes:
+        local = [ticket.commitment for ticket in self.tickets]
+        listed = await fetch_entry_list(self._reader, self._project_id, self._client.address, local)
+        if listed.warnings:
+            raise Retry(Reason.RELAYER_FAILED, f"name the entry by its CID, because {listed.warnings[0]}")
+        if not 0 < number <= len(listed):
+            raise Invalid(Reason.NOT_FOUND, f"you have no entry {number}; `submission list` numbers your entries")
+        entry = listed[number - 1]
+        commitment = bytes.fromhex(entry.commitment[2:])
+        if not (commitment in local or entry.is_stored or entry.status is EntryStatus.REGISTERED):
+            raise Invalid(Reason.NOT_FOUND, f"no relayer has entry {number}: submit its file again, and then pick it")
+        return commitment
+
+    async def _fetch_views(self) -> tuple[list[RelayerView], list[ZarathustraError]]:
+        return await fetch_views(self._reader, self._project_id, self._client.address)

@@ -23,6 +23,7 @@ from zarathustra.core.competition.entrant import count_better_claims, is_worth_c
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Code
+from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.legacy.competitions.claimant import Version1Claimant
@@ -273,7 +274,7 @@ class Entrant:
         tickets = get_commitments(self._client.reader, self._project_id).list_claimable(entries.unclaimed, misstated)
         if (best := await self._models.find_best(competition, tickets)) is None:
             return None
-        ticket, scores = best
+        ticket, scores = await self._prefer_counting(entries, tickets, best)
         position, gain = Position(self._project_id, competition, Stage.NO_GAIN, ticket, scores), scores.gain_lower_bound
         if scores.code is not Code.VALID or gain < project.min_gain:
             return position
@@ -285,6 +286,20 @@ class Entrant:
         )
         reward = compute_reward(project, gain, competition.details.guaranteed)
         return replace(position, stage=Stage.CLAIMABLE if is_worth_it else Stage.STANDING_BY, reward=reward)
+
+    async def _prefer_counting(
+        self, entries: Entries, tickets: list[Ticket], best: tuple[Ticket, Scores]
+    ) -> tuple[Ticket, Scores]:
+        """Return the best model that relayers would claim with, if one of them could win, and otherwise `best`."""
+        if best[0] not in (dropped := await self._relay.fetch_dropped(entries)):
+            return best
+        other = await self._models.find_best(entries.competition, [one for one in tickets if one not in dropped])
+        if other is None or other[1].gain_lower_bound < entries.project.min_gain:
+            return best
+        if entries.competition.phase is Phase.CLAIMS and other[1].gain_lower_bound < best[1].gain_lower_bound:
+            text = f"Your best entry on the test set, {best[0].parameters_cid}, does not count at the relayers."
+            self._notify(build_warning(f"{text} `submission resume --pay` claims with it, for your own bond and gas."))
+        return other
 
     async def _take_due_step(self, entries: Entries, position: Position) -> bool:
         """Take the action for the current stage, such as claiming or revealing. Return whether the entry advanced."""

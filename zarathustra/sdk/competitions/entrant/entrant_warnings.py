@@ -111,6 +111,7 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
         views, _errors = await fetch_views(reader, project_id, account)
         held = [one for view in views for one in view.status.entries if one.commitment in view.held]
         unclaimed -= {one.commitment for one in held if not one.needs_model}
+        unclaimed -= {one.commitment for view in views for one in view.status.entries if one.is_dropped}
     if not (missing := len(unclaimed)):
         return ""
     return (

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
@@ -15,7 +15,8 @@ from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, ListedEntry, clean_row, merge_entries
 from zarathustra.relaying.precision import is_plausible
-from zarathustra.relaying.responses import Baseline, History, HistoryRow
+from zarathustra.relaying.responses import Baseline, EntryState, History, HistoryRow
+from zarathustra.sdk.competitions.entrant.relayer_views import HELD
 from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
@@ -62,7 +63,14 @@ class EntryList:
     def _describe(self, entry: ListedEntry) -> tuple[str, ...]:
         public = format_public_score(self.measure, entry.public_score, self.baseline)
         final = NO_VALUE if entry.test_score is None else format_number(self.measure.to_value(entry.test_score))
-        return str(entry.number), f"{entry.time:%Y-%m-%d %H:%M}", public, final, entry.status, entry.note
+        return (
+            str(entry.number),
+            f"{entry.time:%Y-%m-%d %H:%M}",
+            public,
+            final,
+            entry.status + ", picked" * entry.is_picked,
+            entry.note,
+        )
 
 
 async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[ProjectId], list[str]]:
@@ -113,10 +121,20 @@ async def fetch_entry_list(
 async def _fetch_history(project_id: ProjectId, account: Address, relayer: RelayerClient) -> History:
     """Return a relayer's list. One of 0.4.0 has none, and tells only the account's best public score."""
     with suppress(Invalid):
-        return await relayer.fetch_history(project_id, account)
+        return await _add_storage(project_id, account, relayer, await relayer.fetch_history(project_id, account))
     best = [row for row in (await relayer.fetch_board(project_id)).rows if row.account == account][:1]
     clean = partial(clean_row, await relayer.fetch_digests(), project_id)
     return History(tuple(clean(HistoryRow(account, None, row.uploaded_at, row.score)) for row in best))
+
+
+async def _add_storage(project_id: ProjectId, account: Address, relayer: RelayerClient, history: History) -> History:
+    """Add which entries a relayer of 0.5.0 has. It reports a deleted one as registered, with a reason."""
+    if not history.rows or any(row.is_stored is not None for row in history.rows):
+        return history
+    entries = (await relayer.fetch_status(project_id, account)).entries
+    stored: dict[bytes | None, bool] = {one.commitment: True for one in entries if one.state in HELD}
+    stored |= {one.commitment: False for one in entries if one.state is EntryState.REGISTERED and one.detail}
+    return replace(history, rows=tuple(replace(row, is_stored=stored.get(row.commitment)) for row in history.rows))
 
 
 async def _fetch_chain_entries(

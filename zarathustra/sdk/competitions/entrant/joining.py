@@ -1,7 +1,4 @@
-"""Join codes and slots, from the side of an entrant in a competition by invitation."""
-
-import time
-from collections.abc import Sequence
+"""Join codes, from the side of an entrant in a competition by invitation."""
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.holdout import require_holdout
@@ -10,8 +7,20 @@ from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.relaying.client import RelayerClient
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.relayers import ask_relayers, list_relayers, sign_in
 from zarathustra.signing.join_codes import parse_join_code, sign_admission, validate_admission
+
+
+async def show_join_code(client: Client, project_id: ProjectId, join_code: str) -> None:
+    """Show relayers the code of an account that has not joined yet. If one refuses it, its upload there fails."""
+    if admission := await fetch_admission(client, project_id, join_code):
+
+        async def join(relayer: RelayerClient) -> None:
+            await (await sign_in(client, relayer)).join(project_id, admission)
+
+        await ask_relayers(list_relayers(client.reader.network), join)
 
 
 async def fetch_admission(client: Client, project_id: ProjectId, join_code: str) -> Admission | None:
@@ -33,14 +42,3 @@ async def fetch_admission(client: Client, project_id: ProjectId, join_code: str)
         why = f"the account {format_address(user)} has used this join code: use that account, or ask for a new code"
         raise Invalid(Reason.BAD_ARGUMENT, why)
     return admission
-
-
-def fill_slots(pinned: Sequence[bytes], latest: Sequence[bytes], slots: int) -> tuple[bytes, ...]:
-    """Return the commitments that count: the `pinned` ones, and the last of `latest` in the remaining slots."""
-    by_priority = list(dict.fromkeys((*pinned, *reversed(latest))))
-    return tuple(reversed(by_priority[:slots]))
-
-
-def choose_sequence(known: int) -> int:
-    """Return the number of a new signed choice or payee. The clock orders it after those that are not on chain yet."""
-    return max(known + 1, time.time_ns() // 1_000_000)

@@ -14,12 +14,14 @@ from typing import Final
 from zarathustra.chain.calls import FINALIZED, fetch_head, fetch_header
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.answers import Refused
-from zarathustra.core.competition import Stage
-from zarathustra.core.errors import Invalid
+from zarathustra.core.competition import Choice, Phase, Stage
+from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.release_key import encrypt_entry
+from zarathustra.sdk.competitions.entrant.candidates import find_latest_sequence, find_picks, list_kept
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
 from zarathustra.sdk.competitions.entrant.payee import needs_withdrawal, send_payee
@@ -40,6 +42,7 @@ from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 MAX_OUTAGE_SECONDS: Final = 12 * 3_600  # an entry must survive a relayer that is down for this long
 FINALITY_SECONDS: Final = 20 * 60  # three epochs of Ethereum
+PICKED_OTHERS: Final = "you have chosen others"
 OWNER_WARNING: Final = (
     "The competition's owner runs the relayer {url}. It has the key to your entry, so it can read the entry before "
     "the deadline, and could register a copy."
@@ -62,12 +65,21 @@ class Leaver:
         The model that was just `submitted` is sent in any case, because its options may have changed.
         """
         views, errors = await fetch_views(self.client.reader, self.entries.project_id, self.client.address)
-        holders, refusals = await collect_holders(views, partial(self._supply, submitted))
-        errors += refusals
+        return await self.leave_with(views, errors, submitted)
+
+    async def leave_with(
+        self, views: Sequence[RelayerView], errors: Sequence[ZarathustraError], submitted: Ticket | None
+    ) -> list[RelayerView]:
+        """As `leave`, given the result of `fetch_views`. By invitation, `submitted` need not be chosen yet."""
+        picks = find_picks(self.choice, views)
+        holders, refusals = await collect_holders(views, partial(self._supply, submitted, picks))
+        errors = [*errors, *refusals]
         if not holders and (errors or submitted):
             raise choose_error(errors)
         if errors and len(holders) < WANTED_RELAYERS:
             self.notify(build_warning(f"Only one relayer has your entry: {choose_error(errors)}"))
+        if not self.entries.competition.slots:
+            self._report_dropped(views, holders, submitted)
         return holders
 
     async def sign_payee(self, view: RelayerView, *, is_new: bool = False) -> None:
@@ -97,31 +109,54 @@ class Leaver:
         await account.put_claim(own.project_id, model, own.parameters_cid, own.salt, min_gain, is_private=is_private)
 
     async def _supply(
-        self, submitted: Ticket | None, view: RelayerView, holders: Sequence[RelayerView]
+        self, submitted: Ticket | None, picks: Choice, view: RelayerView, holders: Sequence[RelayerView]
     ) -> RelayerView | None:
         if len(holders) < WANTED_RELAYERS or (self.choice.left and view.url == self.choice.url):
-            return await self._update(view, submitted)
+            return await self._update(view, submitted, picks)
         if view.held and not view.is_legacy:  # it may have stood in earlier, and must not pay an old wallet
             await self.sign_payee(view)
         return None
 
-    async def _update(self, before: RelayerView, submitted: Ticket | None) -> RelayerView | None:
+    async def _update(self, view: RelayerView, submitted: Ticket | None, picks: Choice) -> RelayerView | None:
         """Send a relayer what it lacks. Return its new view, or None if it is not meant to have the models."""
-        view, wanted = before, _list_wanted(before, self.choice, self.entries, has_new=submitted is not None)
-        if not wanted or submitted not in (None, *wanted):
+        list_wanted = partial(_list_wanted, choice=self.choice, entries=self.entries, picks=picks)
+        if submitted and not _may_have(view, self.choice, submitted):
             return None
-        unsent = list(wanted)
-        while ticket := next((one for one in unsent if one == submitted or not view.holds(one)), None):
-            unsent.remove(ticket)
+        if not (submitted or list_wanted(view) or (view.is_current and view.held)):
+            return None
+        view, sent = await self._send_picks(view, picks), [submitted] if submitted else []
+        if submitted:
+            await self._protect(view, [one for one in list_wanted(view) if one != submitted])
+            await self._put(view, submitted, is_latest=True)
+            view = await self._send_picks(await view.refresh(), picks)
+        while ticket := next((one for one in list_wanted(view) if one not in sent and not view.holds(one)), None):
+            sent.append(ticket)
             await self._put(view, ticket)
-            view = await view.refresh()  # an upload can replace another model that should stay
-        for ticket in wanted:
-            view.require_held(ticket)
+            view = await self._send_picks(await view.refresh(), picks)  # an upload can replace another model
+        for ticket in [*list_wanted(view), *sent]:
+            if not (view.has_dropped(ticket) and view.held and not self.entries.competition.slots):
+                view.require_held(ticket)
         await self.sign_payee(view, is_new=submitted is not None)
-        self._report_replaced(before, view)
         return await view.refresh()
 
-    async def _put(self, view: RelayerView, ticket: Ticket) -> None:
+    async def _send_picks(self, view: RelayerView, picks: Choice) -> RelayerView:
+        """Tell a relayer the picks that it has missed, before an upload could replace one of them."""
+        is_open, known = self.entries.competition.phase is Phase.REGISTRATION, view.status.picks
+        if not (is_open and view.is_current and view.held) or picks.sequence <= (known.picks.sequence if known else 0):
+            return view
+        await (await sign_in(self.client, view.client)).set_picks(view.project_id, picks)
+        return await view.refresh()
+
+    async def _protect(self, view: RelayerView, wanted: Sequence[Ticket]) -> None:
+        """Send a full relayer of 0.5.0 the models again that should stay, because it deletes its oldest upload."""
+        if (
+            not (view.is_current or view.is_legacy or self.entries.competition.slots)
+            and len(view.held) >= RELAYED_SLOTS
+        ):
+            for ticket in filter(view.holds, wanted):
+                await self._put(view, ticket)
+
+    async def _put(self, view: RelayerView, ticket: Ticket, *, is_latest: bool = False) -> None:
         reader, min_gain = self.client.reader, self.entries.project.min_gain
         if not view.offer.lends and not view.held:
             raise view.build_refusal(view.offer.detail)
@@ -137,20 +172,35 @@ class Leaver:
         work = await _fetch_work(reader, ticket.project_id, model)
         ciphertext = await asyncio.to_thread(encrypt_entry, key, model, own.salt)
         account = await sign_in(self.client, view.client)
+        # Another machine's clock may be ahead of this one's.
+        earlier = (one.sequence for one in view.status.entries if is_latest or one.commitment == own.commitment)
+        candidate = self.choice.get_candidate(ticket)
+        candidate = replace(candidate, sequence=max(candidate.sequence, find_latest_sequence(earlier) + is_latest))
         await account.put_encrypted(
-            own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private, work=work
+            own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private, work=work, candidate=candidate
         )
 
-    def _report_replaced(self, before: RelayerView, after: RelayerView) -> None:
-        if self.entries.competition.slots or before.held <= after.held:
-            return
-        lost = [one.parameters_cid for one in self.entries.registered if before.holds(one) and not after.holds(one)]
-        text = (
-            f"{', '.join(lost) or 'an entry from another machine'}, because a relayer keeps your latest "
-            f"{after.offer.encrypted_per_account}. That entry now counts only if you submit it again, or run "
-            "`submission resume` while claims are open."
-        )
-        self.notify(Notice("replaces", text, {"replaced": lost}))
+    def _report_dropped(
+        self, views: Sequence[RelayerView], holders: Sequence[RelayerView], submitted: Ticket | None
+    ) -> None:
+        if submitted and not any(view.holds(submitted) for view in holders):
+            self.notify(build_uncounted_warning(PICKED_OTHERS))
+        after = {view.url: view for view in (*views, *holders)}.values()
+        gone = {one for view in views for one in view.held} - {one for view in after for one in view.held}
+        held = [one for one in self.entries.registered if any(view.holds(one) for view in views)]
+        lost = [one.parameters_cid for one in held if not any(view.holds(one) for view in after)]
+        if gone:
+            text = (
+                f"{', '.join(lost) or 'an entry from another machine'}, which no longer counts. Relayers keep "
+                f"{describe_counting(RELAYED_SLOTS, counts_best=self.choice.counts_best)}, unless you pick others "
+                "with `submission choose`."
+            )
+            self.notify(Notice("replaces", text, {"replaced": lost}))
+
+
+def build_uncounted_warning(why: str) -> Notice:
+    warning = build_warning(f"This entry does not count, because {why}. `submission choose` changes that.")
+    return replace(warning, facts={"counts": False})
 
 
 async def _fetch_work(reader: Reader, project_id: ProjectId, model: bytes) -> int:
@@ -184,7 +234,7 @@ async def confirm_left(
 
 async def _is_provisional(reader: Reader, entries: Entries) -> bool:
     """Return whether a reorg can still drop the latest registration, too late to count on a relayer to repeat it."""
-    registered_at = max(entries.registered_at.values())
+    registered_at = max(entries.registered_at.values(), default=0)
     if entries.competition.deadline - registered_at > MAX_OUTAGE_SECONDS + FINALITY_SECONDS:
         return False
     with suppress(Refused):  # some nodes report no finalized block
@@ -196,19 +246,27 @@ async def _is_provisional(reader: Reader, entries: Entries) -> bool:
 def _list_holders(views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries) -> list[str]:
     """Return the URLs of the relayers that can do without the entrant: they have its latest models and its wallet."""
     needed = entries.registered if entries.competition.slots else entries.registered[-1:]
-    if not all(one.commitment in choice.left or one.parameters_cid in choice.encrypted for one in needed):
+    if not all(map(choice.is_left, needed)):
         return []
     wallet = choice.payee.address if choice.payee else None
     paying = [view for view in views if view.pays(wallet) or not entries.has_prize]
-    wanted = {view: _list_wanted(view, choice, entries) for view in paying}
-    return [view.url for view, tickets in wanted.items() if tickets and all(map(view.holds, tickets))]
+    picks, elsewhere = find_picks(choice, views), set(() if needed else entries.chosen)
+    wanted = {view: _list_wanted(view, choice, entries, picks) for view in paying if view.held >= elsewhere}
+    return [
+        view.url
+        for view, tickets in wanted.items()
+        if (tickets or (view.is_current and view.held)) and all(map(view.holds, tickets))
+    ]
 
 
-def _list_wanted(view: RelayerView, choice: RelayerChoice, entries: Entries, *, has_new: bool = False) -> list[Ticket]:
-    """Return the models that a relayer should have, the oldest first. Those from other machines keep their slots."""
-    registered = {ticket.parameters_cid: ticket for ticket in entries.registered}
-    unencrypted = [ticket for ticket in registered.values() if choice.trusts(view.url, ticket)]
-    foreign = 0 if entries.competition.slots else len(view.held) - sum(map(view.holds, registered.values()))
-    count = 0 if view.is_legacy else max(int(has_new), view.offer.encrypted_per_account - foreign)
-    encrypted = [registered[cid] for cid in choice.encrypted if cid in registered]
-    return list(dict.fromkeys(unencrypted + (encrypted[-count:] if count else [])))
+def _list_wanted(view: RelayerView, choice: RelayerChoice, entries: Entries, picks: Choice) -> list[Ticket]:
+    """Return the registered models that a relayer should have. Those from other machines keep their slots."""
+    allowed = [ticket for ticket in entries.registered if _may_have(view, choice, ticket)]
+    if entries.competition.slots:
+        return allowed
+    unencrypted = [ticket for ticket in allowed if choice.trusts(view.url, ticket)]
+    return unencrypted + list_kept(view, choice, [one for one in allowed if one not in unencrypted], picks)
+
+
+def _may_have(view: RelayerView, choice: RelayerChoice, ticket: Ticket) -> bool:
+    return choice.trusts(view.url, ticket) or (ticket.parameters_cid in choice.encrypted and not view.is_legacy)

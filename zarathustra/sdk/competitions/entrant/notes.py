@@ -1,4 +1,4 @@
-"""Sends an entry's note to relayers. Even an empty note is sent, because it links the entry to its public score."""
+"""Sends an entry's note to relayers. Even an empty note is sent, because it marks the submission as finished."""
 
 from zarathustra.core.reasons import Reason
 from zarathustra.relaying.client import RelayerClient

@@ -17,9 +17,9 @@ from zarathustra.core.competition import ClaimStatus, Payee, Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.messages import choose_sequence
 from zarathustra.relaying.responses import WithdrawalState
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
-from zarathustra.sdk.competitions.entrant.joining import choose_sequence
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
 from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client

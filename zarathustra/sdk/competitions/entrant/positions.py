@@ -55,6 +55,7 @@ class Position:
             block is not final yet.
         measure: The metric, which converts the scores to its own unit.
         currency: The token of `reward`, which formats it.
+        counts: False if this call submitted a model that does not count. `stage` is then that of your other entries.
     """
 
     project_id: ProjectId
@@ -75,9 +76,12 @@ class Position:
     is_provisional: bool = False
     measure: Measure = field(default=UNKNOWN_MEASURE, compare=False)
     currency: Token | None = field(default=None, compare=False)
+    counts: bool = True
 
     def __repr__(self) -> str:
         rows, show = {"project": str(self.project_id)}, self.measure.format_score
+        if not self.counts:
+            rows["counts"] = "no; your other entries do"
         if self.placement:
             rows["leaderboard"] = describe_placement(self.placement, self.measure)
         if self.scores and self.scores.code is Code.VALID:
@@ -144,6 +148,7 @@ class Entries:
     claimed: Sequence[Position]
     has_joined: bool = False  # a competition by invitation
     misstated: Sequence[Position] = ()
+    chosen: tuple[bytes, ...] = ()  # the commitments that count there, from any machine
 
     @property
     def position(self) -> Position:
@@ -151,8 +156,12 @@ class Entries:
         if self.claimed:
             return min(self.claimed, key=_rank_claim)
         times = self.registered_at.values()
+        is_elsewhere = self.has_joined and not (self.has_prize and self.competition.is_released)
         stage = find_stage_without_claim(
-            self.competition, has_registered=any(times), has_unregistered=not all(times), has_prize=self.has_prize
+            self.competition,
+            has_registered=any(times) or is_elsewhere,
+            has_unregistered=not all(times),
+            has_prize=self.has_prize,
         )
         return Position(self.project_id, self.competition, stage, has_prize=self.has_prize)
 
@@ -242,8 +251,8 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
         for number, claim in enumerate(claims, start=1)
         if claim.author == author
     ]
-    has_joined = competition.slots > 0 and (await reader.holdout.fetch_choice(project_id, author)).sequence > 0
-    return Entries(project_id, project, competition, registered_at, claims, claimed, has_joined)
+    chosen = (await reader.holdout.fetch_choice(project_id, author)).commitments if competition.slots else ()
+    return Entries(project_id, project, competition, registered_at, claims, claimed, bool(chosen), chosen=chosen)
 
 
 async def fetch_registration(reader: Reader, ticket: Ticket) -> Registration:

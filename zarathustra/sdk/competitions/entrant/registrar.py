@@ -9,25 +9,35 @@ from typing import Final
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.competition import Choice, Phase
+from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
+from zarathustra.relaying.messages import choose_sequence
 from zarathustra.relaying.responses import LATER_CHOICE
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS
+from zarathustra.sdk.competitions.entrant.candidates import find_latest_sequence, find_picks, list_scores
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
-from zarathustra.sdk.competitions.entrant.joining import choose_sequence, fetch_admission, fill_slots
-from zarathustra.sdk.competitions.entrant.positions import fetch_registration, list_tickets
+from zarathustra.sdk.competitions.entrant.joining import fetch_admission, show_join_code
+from zarathustra.sdk.competitions.entrant.leaving import PICKED_OTHERS, Leaver, build_uncounted_warning
+from zarathustra.sdk.competitions.entrant.local_models import LocalModels
+from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
+from zarathustra.sdk.competitions.entrant.public_scores import PublicScores
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
-from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS
+from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import list_relayers_of, sign_in, try_relayers
-from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
+from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 FAILOVER_SECONDS: Final = 90.0  # for a registration to be mined, before the next relayer is asked too
 CHOICE_ATTEMPTS: Final = 4
+NOT_STORED: Final = (
+    "This entry does not count, and your earlier ones still do. Run this again. To register it although no relayer has "
+    "it, use --pay without --pay-to."
+)
 SIGNED_CHOICE: Final = (
     "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
     "succeeds."
@@ -38,9 +48,17 @@ Condition = Callable[[], Awaitable[bool]]
 
 
 class Registrar:
-    """Registers one account's models in one competition. Every method is safe to repeat."""
+    """Registers one account's models in one competition. Every method is safe to repeat.
 
-    def __init__(self, client: Client, folder: TicketFolder, project_id: ProjectId, notify: Notify) -> None:
+    By invitation, an entry that is meant for relayers gets a slot only once one has it, unless `needs_holder` is off.
+    """
+
+    def __init__(
+        self, client: Client, folder: TicketFolder, project_id: ProjectId, notify: Notify, *, needs_holder: bool = True
+    ) -> None:
+        self.scores = PublicScores(client, folder, project_id)
+        self.stored = set[Ticket]()  # ahead of their choice
+        self._needs_holder = needs_holder
         self._client = client
         self._reader = client.reader
         self._folder = folder
@@ -49,10 +67,13 @@ class Registrar:
         self._file = ChoiceFile(client.reader, client.address, folder, project_id)
 
     async def register(self, ticket: Ticket) -> None:
-        """Register a model. By invitation, it replaces the oldest entry that the account has not chosen."""
+        """Register a model. By invitation, it gets a slot if the competition's rule gives it one."""
         if slots := (await self._reader.holdout.fetch_competition(self._project_id)).slots:
             await self._take_slot(ticket, slots)
-        elif url := await self._register(ticket, await self._list_relayers()):
+            return
+        if self._file.load().is_left(ticket):  # so that lists do not show it as counting before it is stored
+            await self.scores.try_post(ticket)
+        if url := await self._register(ticket, await self._list_relayers()):
             self._remember(url)
 
     async def register_copies(self, ticket: Ticket) -> None:
@@ -61,11 +82,12 @@ class Registrar:
         if choice.is_free or ticket.parameters_cid in choice.encrypted:
             await get_commitments(self._reader, self._project_id).register_copies(ticket, self._register, self._notify)
 
-    async def choose(self, commitments: tuple[bytes, ...]) -> None:
+    async def choose(self, commitments: tuple[bytes, ...], views: Sequence[RelayerView] = ()) -> None:
         """Replace the set of entries that count in a competition by invitation."""
         client, project_id, saved = self._client, self._project_id, self._file.load()
         fetch_choice = partial(self._reader.holdout.fetch_choice, project_id, client.address)
-        choice = Choice(commitments, choose_sequence((await fetch_choice()).sequence))
+        queued = find_latest_sequence(view.status.choice_sequence for view in views)
+        choice = Choice(commitments, choose_sequence(max(queued, (await fetch_choice()).sequence)))
         admission = await fetch_admission(client, project_id, saved.join_code)
         if not saved.is_free:
             await client.holdout.choose(project_id, client.address, choice, admission=admission)
@@ -89,17 +111,52 @@ class Registrar:
                 with suppress(ZarathustraError):  # it needs the signature only after a reorg
                     await request(await sign_in(client, relayer))
 
+    async def store(self, ticket: Ticket, views: Sequence[RelayerView], errors: Sequence[ZarathustraError]) -> None:
+        """Leave an entry with relayers before it is chosen. Those of 0.5.0 take it only afterwards."""
+        choice, current = self._file.load(), [view for view in views if view.is_current]
+        if not choice.is_left(ticket) or (views and not current):
+            return
+        entries = await fetch_entries(self._reader, self._project_id, self._client.address, [ticket])
+        leaver = Leaver(
+            self._client, LocalModels(self._reader, self._folder, self._project_id), choice, entries, self._notify
+        )
+        try:
+            await leaver.leave_with(current, errors, ticket)
+            self.stored.add(ticket)
+        except ZarathustraError as error:
+            if self._needs_holder:
+                error.add_note(NOT_STORED)
+                raise
+
+    def select(self, ordered: Sequence[bytes], views: Sequence[RelayerView], slots: int) -> tuple[bytes, ...]:
+        """Apply the competition's rule to some commitments, of which the last is the latest."""
+        choice = self._file.load()
+        scores = list_scores(choice, list_tickets(self._client, self._folder, self._project_id), views)
+        candidates = {one: Candidate(one, number, scores.get(one)) for number, one in enumerate(ordered)}
+        picks = find_picks(choice, views).commitments
+        return select_counting(candidates.values(), picks, slots=slots, counts_best=choice.counts_best)
+
     async def _take_slot(self, ticket: Ticket, slots: int) -> None:
+        """Score an entry, store it, and only then sign a choice, so that an interruption leaves the earlier entries."""
+        own, place = ticket.commitment, (self._project_id, self._client.address)
+        self._file.update(pending=own)
+        await show_join_code(self._client, self._project_id, self._file.load().join_code)
+        await self.scores.try_post(ticket)
+        await self.store(ticket, *await fetch_views(self._reader, *place))
         start = await self._reader.tasks.fetch_block_number()
-        before = (await self._reader.holdout.fetch_choice(self._project_id, self._client.address)).commitments
-        pinned = [one for one in self._file.load().pinned if one in before]  # another machine may have chosen since
-        after = fill_slots(pinned, (*before, ticket.commitment), slots)
-        if ticket.commitment in after:
-            self._file.update(pending=ticket.commitment)
-            after = await self._choose_with_teammates(ticket.commitment, before, pinned, slots, start)
-        else:
-            text = "This entry does not count, because you have chosen others. `submission choose` changes that."
-            self._notify(build_warning(text))
+        current = await self._reader.holdout.fetch_choice(*place)
+        before, (views, errors) = current.commitments, await fetch_views(self._reader, *place)
+        after = self.select((*before, own), views, slots)
+        # A choice from an interrupted command must not arrive later, and undo what this one reports.
+        may_be_queued = errors or any(view.status.choice_sequence > current.sequence for view in views)
+        if set(after) != set(before) or may_be_queued:
+            after = await self._choose_with_teammates(own, before, views, slots, start)
+        if own not in after:
+            has_picks = set(after) & set(find_picks(self._file.load(), views).commitments)
+            why = PICKED_OTHERS if has_picks else "another of your entries has the best public score"
+            self._notify(
+                build_uncounted_warning(why if set(after) == set(before) else "another machine has submitted too")
+            )
         self._file.update(pending=None)
         cids = {
             one.commitment: one.parameters_cid for one in list_tickets(self._client, self._folder, self._project_id)
@@ -109,17 +166,17 @@ class Registrar:
             self._notify(Notice("replaces", text, {"replaced": [cids[one]] if one in cids else []}))
 
     async def _choose_with_teammates(
-        self, own: bytes, before: Sequence[bytes], pinned: Sequence[bytes], slots: int, start: BlockNumber
+        self, own: bytes, before: Sequence[bytes], views: Sequence[RelayerView], slots: int, start: BlockNumber
     ) -> tuple[bytes, ...]:
-        """Give an entry a slot, and return the entries that count.
+        """Sign a choice that considers the entry `own`, and return the entries that count.
 
         A choice replaces the whole set, so two machines that choose at once drop each other's entries. Each therefore
         merges the registrations since block `start`. They agree on the result, because the chain orders those.
         """
-        wanted = fill_slots(pinned, (*before, own), slots)
+        wanted = self.select((*before, own), views, slots)
         for attempts_left in reversed(range(CHOICE_ATTEMPTS)):
             try:
-                await self.choose(wanted)
+                await self.choose(wanted, views)
             except Invalid as error:
                 if not attempts_left or not _is_superseded(error):
                     raise
@@ -127,9 +184,9 @@ class Registrar:
             current = (await self._reader.holdout.fetch_choice(self._project_id, self._client.address)).commitments
             logged = await self._find_registrations(start)
             latest = (*logged, *(one for one in (*current, own) if one not in (*before, *logged)))
-            if set(wanted := fill_slots(pinned, (*before, *latest), slots)) == set(current):
-                if own not in current:
-                    self._notify(build_warning("This entry does not count: another machine has submitted a later one."))
+            if set(latest) - {*before, own}:
+                views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
+            if set(wanted := self.select((*before, *latest), views, slots)) == set(current):
                 return current
         raise Retry(Reason.UNAVAILABLE, "another machine keeps changing this account's entries: submit again")
 

@@ -16,7 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 from zarathustra.relaying.messages import validate_name, validate_note
-from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
+from zarathustra.relaying.responses import ENCRYPTING_PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
 from zarathustra.sdk.competitions.entrant.joining import fetch_admission
@@ -29,10 +29,10 @@ from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
-from zarathustra.sdk.competitions.leaderboard_rows import post_predictions
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.uploads import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
@@ -105,6 +105,7 @@ class Registered:
     subscribed: Subscribed | None = None
     has_lender: bool = False
     holders: tuple[str, ...] = ()
+    counts: bool = True  # False if the account's other entries take all slots
 
 
 async def offers_free_entry(reader: Reader, project_id: ProjectId) -> bool:
@@ -133,7 +134,8 @@ async def enter_competition(
     A failure of the leaderboard, the name or the reminders is only a warning, because the entry counts without them.
     If the model should be left with relayers and none takes it, this raises their reason.
     """
-    reader, notify = client.reader, skip_repeats(notify)
+    facts: dict[str, object] = {}
+    reader, notify = client.reader, partial(_collect_facts, facts, skip_repeats(notify))
     file, model = (
         ChoiceFile(reader, client.address, tickets, project_id),
         await fit_to_project(reader, project_id, model),
@@ -143,32 +145,55 @@ async def enter_competition(
     wallet = PrizeWallet(client, file, project_id, notify)
     await wallet.save(options.pay_to)
     await _save_options(client, file, project_id, competition, compute_cid(model), options)
-    ticket = await register(client, tickets, project_id, model, notify=notify)
+    needs_holder = options.is_free is not False or options.pay_to is not None
+    registrar = Registrar(client, tickets, project_id, notify, needs_holder=needs_holder)
+    ticket = await _register(client, tickets, project_id, model, registrar, notify)
     choice, is_open = file.load(), competition.phase is Phase.REGISTRATION
     if is_open:
-        await Registrar(client, tickets, project_id, notify).register_copies(ticket)
+        await registrar.register_copies(ticket)
     if options.name is not None:
         with _warning_of_failure("Your name is not set", notify):
             await set_display_name(client, options.name)
-    placement, file_hash = None, ZERO32
-    if is_open and not choice.is_private(ticket):
-        with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
-            placement, file_hash = await post_predictions(client, project_id, model)
-            if placement and placement.looks_shuffled and (await fetch_measure(reader, project_id)).is_predictions:
-                notify(build_warning(LOOKS_SHUFFLED))
-    await send_note(client, ticket, file_hash, options.note, notify)
+    placement, file_hash = await _score(reader, registrar, ticket, notify) if is_open else (None, ZERO32)
     entry = Registered(ticket, choice.url if choice.is_free else "", placement)
     subscribe = partial(_subscribe, Relay(client, tickets, project_id, notify), options.contact, notify)
     try:
         if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
-            entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, ticket))
+            unsent = None if ticket in registrar.stored else ticket
+            entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, unsent))
+        await send_note(client, ticket, file_hash, options.note, notify)
         if options.pay_to is not None:
             await wallet.confirm(may_pay=not options.is_free)
     except ZarathustraError:
         await subscribe()  # this entrant must come back, so it needs the reminders most
         raise
+    entry = replace(entry, counts=bool(facts.get("counts", True)))
+    if placement:
+        entry = replace(entry, placement=await registrar.scores.update_place(placement))
     has_lender = bool(entry.holders) or (choice.is_free and await _find_lender(client, project_id, notify))
     return replace(entry, has_lender=has_lender, subscribed=await subscribe(next(iter(entry.holders), "")))
+
+
+def _collect_facts(facts: dict[str, object], notify: Notify, notice: Notice) -> None:
+    facts.update(notice.facts)
+    notify(notice)
+
+
+async def _score(
+    reader: Reader, registrar: Registrar, ticket: Ticket, notify: Notify
+) -> tuple[Placement | None, bytes]:
+    placement, file_hash = None, ZERO32
+    with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
+        placement, file_hash = await registrar.scores.post(ticket)
+        if placement and placement.looks_shuffled and (await fetch_measure(reader, ticket.project_id)).is_predictions:
+            notify(build_warning(LOOKS_SHUFFLED))
+    return placement, file_hash
+
+
+async def save_rule(reader: Reader, file: ChoiceFile, project_id: ProjectId) -> None:
+    """Save the rule that a competition was published with. Raises Retry if its metadata is not available."""
+    published = await fetch_published_metadata(reader, await reader.market.fetch_project(project_id))
+    file.update(counts_best=published.counts_best)
 
 
 async def leave_models(
@@ -237,6 +262,10 @@ async def _save_options(
         encrypted=(*_remove(known.encrypted, cid), cid) if is_encrypted or cid in known.encrypted else known.encrypted,
         join_code=options.join_code or known.join_code,
     )
+    if competition.phase is Phase.REGISTRATION:
+        file.save_submission(cid)
+        if is_encrypted or competition.slots:
+            await save_rule(reader, file, project_id)
 
 
 def _remove(cids: tuple[Cid, ...], cid: Cid) -> tuple[Cid, ...]:
@@ -250,7 +279,7 @@ async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
     are_all_down = True
     for relayer in list_relayers(client.reader.network):
         with suppress(ZarathustraError):
-            if (await relayer.fetch_info()).protocol >= PROTOCOL:
+            if (await relayer.fetch_info()).protocol >= ENCRYPTING_PROTOCOL:
                 return True
             are_all_down = False
     return are_all_down
@@ -310,18 +339,32 @@ async def register(
     model that really is better from getting the prize.
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
-    cid = compute_cid(parameters)
+    return await _register(
+        client, tickets, project_id, parameters, Registrar(client, tickets, project_id, notify), notify
+    )
+
+
+async def _register(
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    parameters: bytes,
+    registrar: Registrar,
+    notify: Notify,
+) -> Ticket:
+    cid, competition = compute_cid(parameters), await client.reader.holdout.fetch_competition(project_id)
+    may_lose_slot = competition.slots and competition.phase is Phase.REGISTRATION  # to a choice that is queued
     known = find_open_tickets(client, tickets, project_id, cid)
     for _path, ticket in known:
-        if (saved := tickets.find_parameters(ticket)) and not is_intact(ticket, saved):
-            tickets.forget_parameters(ticket)
-        tickets.keep_parameters(ticket, parameters)
-    if known and await _is_registered(client.reader, known[0][1]):
+        _restore_file(tickets, ticket, parameters)
+    if known and not may_lose_slot and await _is_registered(client.reader, known[0][1]):
         return known[0][1]
     derived = await create_entry_ticket(client, project_id, cid)
     if not known and await _is_registered(client.reader, derived):
         notify(Notice("restored", "this account has already registered this entry", {"is_restored": True}))
-        return tickets.create_once(derived, parameters, known=())[1]
+        known = [tickets.create_once(derived, parameters, known=())]
+        if not may_lose_slot:
+            return known[0][1]
     await _validate_registration(client.reader, project_id, len(parameters))
     for rule in await fetch_weak_rules(client.reader, project_id):
         notify(build_warning(rule))
@@ -329,12 +372,18 @@ async def register(
         known = [tickets.create_once(derived, parameters, known=())]
     path, ticket = known[0]
     try:
-        await Registrar(client, tickets, project_id, notify).register(ticket)
+        await registrar.register(ticket)
     except Invalid:
         if is_new:  # an earlier attempt may still reach the chain
             tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
     return ticket
+
+
+def _restore_file(tickets: TicketFolder, ticket: Ticket, parameters: bytes) -> None:
+    if (saved := tickets.find_parameters(ticket)) and not is_intact(ticket, saved):
+        tickets.forget_parameters(ticket)
+    tickets.keep_parameters(ticket, parameters)
 
 
 async def _validate_registration(reader: Reader, project_id: ProjectId, length: int) -> None:

@@ -59,6 +59,7 @@ class Relay:
         self._file = ChoiceFile(client.reader, client.address, tickets, project_id)
         self._models = LocalModels(client.reader, tickets, project_id)
         self._holders: list[RelayerView] = []
+        self._final_views: list[RelayerView] | None = None
         self._problem: ZarathustraError | None = None
         self._asked_about: object = None
         self._sent_at = -inf
@@ -205,6 +206,16 @@ class Relay:
     async def _is_overdue(self, entries: Entries) -> bool:
         period = (await self._reader.holdout.fetch_periods(self._project_id)).claim_time
         return is_relayer_late(await self._fetch_time(), until=entries.competition.claims_until, period=period)
+
+    async def fetch_dropped(self, entries: Entries) -> set[Ticket]:
+        """Return the entries for which relayers lend no bond after the release, because they have lost their slots."""
+        choice = self.choice
+        if entries.competition.slots or not (choice.is_free and choice.has_left and choice.counts_best):
+            return set()
+        if self._final_views is None:
+            self._final_views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
+        dropped = {one for one in entries.registered for view in self._final_views if view.has_dropped(one)}
+        return dropped - {one for one in dropped for view in self._final_views if view.has_kept(one)}
 
     async def must_reveal(self, position: Position) -> bool:
         """Return whether the account must reveal for the relayer, which is late. Raises Retry if it has no gas."""

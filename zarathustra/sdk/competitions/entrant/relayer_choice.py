@@ -10,11 +10,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from zarathustra.core.competition import Payee
+from zarathustra.core.competition.counting import Candidate
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Cid, ProjectId
+from zarathustra.core.types import Address, Cid, Micro, ProjectId
 from zarathustra.files.user_files import read_file
 from zarathustra.relaying.codec import decode, encode
+from zarathustra.relaying.messages import choose_sequence
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.system.atomic_files import PRIVATE, replace_file
@@ -22,6 +24,15 @@ from zarathustra.system.atomic_files import PRIVATE, replace_file
 FORMAT: Final = "relayer-choice/3"
 READABLE_FORMATS: Final = ("relayer-choice/1", "relayer-choice/2", FORMAT)  # each adds fields
 MAX_BYTES: Final = 1 << 20
+
+
+@dataclass(frozen=True)
+class Submitted:
+    """A model's latest submission from this machine, with the score that it got on the public leaderboard."""
+
+    cid: Cid
+    sequence: int
+    public_score: Micro | None = None
 
 
 @dataclass(frozen=True)
@@ -34,10 +45,13 @@ class RelayerChoice:
         url: The relayer that has registered a model, if any has.
         left: The commitments of the models that this one relayer may have unencrypted before the deadline.
         encrypted: The models that any relayer may have encrypted, in the order of their submission.
+        submitted: The facts by which relayers decide which models count.
+        counts_best: Whether the competition's rule uses public scores.
+        pinned_at: The sequence number of `pinned`, which another machine's later picks exceed.
         private: The models whose scores stay off the leaderboards.
         payee: The wallet for the prize.
         join_code: The account's code for a competition by invitation.
-        pinned: The commitments that the account has chosen there, which later entries do not replace.
+        pinned: The commitments that the account has picked, which later entries do not replace.
         pending: The commitment that is about to get a slot there. Other unregistered tickets have lost theirs.
         is_changing_payee: Whether `payee` replaces a wallet that could still get the prize.
     """
@@ -47,6 +61,9 @@ class RelayerChoice:
     url: str = ""
     left: tuple[bytes, ...] = ()
     encrypted: tuple[Cid, ...] = ()
+    submitted: tuple[Submitted, ...] = ()
+    counts_best: bool = False
+    pinned_at: int = 0
     private: tuple[Cid, ...] = ()
     payee: Payee | None = None
     join_code: str = field(default="", repr=False)
@@ -63,6 +80,16 @@ class RelayerChoice:
     def trusts(self, url: str, ticket: Ticket) -> bool:
         """Return whether a relayer may have a model unencrypted before the deadline."""
         return url == self.url and ticket.commitment in self.left
+
+    def is_left(self, ticket: Ticket) -> bool:
+        return ticket.parameters_cid in self.encrypted or ticket.commitment in self.left
+
+    def get_candidate(self, ticket: Ticket) -> Candidate:
+        """Return what this machine knows of an entry. Release 0.5.0 saved only the order of its submissions."""
+        cid = ticket.parameters_cid
+        older = Submitted(cid, self.encrypted.index(cid) + 1 if cid in self.encrypted else ticket.drawn_at)
+        found = next((one for one in self.submitted if one.cid == cid), older)
+        return Candidate(ticket.commitment, found.sequence, found.public_score)
 
     def is_private(self, ticket: Ticket) -> bool:
         return not self.is_ranked or ticket.parameters_cid in self.private
@@ -85,6 +112,18 @@ class ChoiceFile:
             if choice.format in READABLE_FORMATS:
                 return choice
         return RelayerChoice()
+
+    def save_submission(self, cid: Cid) -> None:
+        """Make a model this machine's latest."""
+        known = {one.cid: one for one in self.load().submitted}
+        sequence = choose_sequence(max((one.sequence for one in known.values()), default=0))
+        known[cid] = replace(known.get(cid, Submitted(cid, 0)), sequence=sequence)
+        self.update(submitted=tuple(known.values()))
+
+    def save_score(self, ticket: Ticket, score: Micro) -> None:
+        choice, cid = self.load(), ticket.parameters_cid
+        others = (one for one in choice.submitted if one.cid != cid)
+        self.update(submitted=(*others, Submitted(cid, choice.get_candidate(ticket).sequence, score)))
 
     def update(self, **changes: Any) -> None:
         """Change fields of the saved choice durably. Raises Invalid(BAD_TICKET)."""

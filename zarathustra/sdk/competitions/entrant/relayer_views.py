@@ -9,7 +9,16 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.responses import AccountStatus, Entry, EntryState, Offer, RelayerInfo, WithdrawalState
+from zarathustra.relaying.responses import (
+    ENCRYPTING_PROTOCOL,
+    PROTOCOL,
+    AccountStatus,
+    Entry,
+    EntryState,
+    Offer,
+    RelayerInfo,
+    WithdrawalState,
+)
 from zarathustra.sdk.competitions.entrant.commitments import derive_ticket
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
@@ -39,7 +48,12 @@ class RelayerView:
     @property
     def is_legacy(self) -> bool:
         """Whether the relayer runs 0.4.0, which has no encrypted entries, payees, invitations or private scores."""
-        return self.info.protocol < 2
+        return self.info.protocol < ENCRYPTING_PROTOCOL
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the relayer applies `select_counting`. One of 0.5.0 keeps the latest three uploads."""
+        return self.info.protocol >= PROTOCOL
 
     @property
     def held(self) -> set[bytes]:
@@ -55,6 +69,15 @@ class RelayerView:
     def holds(self, ticket: Ticket) -> bool:
         entry = self.find_entry(ticket)
         return entry is not None and entry.state in HELD and not entry.needs_model
+
+    def has_kept(self, ticket: Ticket) -> bool:
+        """Return whether the relayer has a model, or had it until it lost."""
+        entry = self.find_entry(ticket)
+        return self.holds(ticket) or (entry is not None and entry.state is EntryState.LOST)
+
+    def has_dropped(self, ticket: Ticket) -> bool:
+        entry = self.find_entry(ticket)
+        return entry is not None and entry.is_dropped
 
     def pays(self, wallet: Address | None) -> bool:
         """Return whether the relayer can send a prize to `wallet`, or to any address if that is None."""

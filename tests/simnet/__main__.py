@@ -4,6 +4,7 @@ Each seed gives one scenario ("history") of up to 200 faults. Consecutive seeds 
 seed always reproduces the same scenario, record by record. A failing scenario is shrunk to a short failing prefix, and
 the report ends with the command that reproduces it. With `--competitions`, each scenario is a competition with a
 hostile owner, hostile entrants and long outages. `--free-entry N` instead runs N competitions with real relayers.
+`--people N` runs N histories of entrants who use the real client.
 """
 
 import argparse
@@ -22,6 +23,7 @@ import structlog
 from tests.kit.free_entry.chain import open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import generate_scenario
+from tests.kit.people.history import run_people
 from tests.kit.simnet.stage import open_in_real_time
 from tests.kit.simulator.campaign import describe, describe_failure, find_shortest, run_campaign
 from tests.kit.simulator.history import run_history
@@ -34,6 +36,7 @@ def main() -> int:
     parser.add_argument("--faults", type=int, default=1_000, help="in all histories together (default: 1000)")
     parser.add_argument("--competitions", action="store_true", help="run competitions instead of open projects")
     parser.add_argument("--free-entry", type=int, metavar="N", help="run N histories of free entry instead")
+    parser.add_argument("--people", type=int, metavar="N", help="run N histories of entrants' commands instead")
     parser.add_argument("--log", default="CRITICAL", help="lowest level of the services' logs that is shown")
     arguments = parser.parse_args()
     level = logging.getLevelNamesMapping()[arguments.log.upper()]
@@ -42,6 +45,8 @@ def main() -> int:
     gc.set_threshold(50_000, 20, 20)
     if arguments.free_entry is not None:
         return simulate_free_entry(range(arguments.seed, arguments.seed + arguments.free_entry))
+    if arguments.people is not None:
+        return simulate_people(range(arguments.seed, arguments.seed + arguments.people))
     failed = 0
     with TemporaryDirectory() as directory, open_in_real_time(Path(directory)) as stage:
         run = partial(run_history, stage)
@@ -68,6 +73,17 @@ def simulate_free_entry(seeds: range) -> int:
             failed += [seed] if result.breaches else []
             counts.update([result.outcome, *{f"refused at entry: {text}" for text in result.refusals}])
     say("\n".join(f"{count:5} {text}" for text, count in sorted(counts.items())))
+    say(f"{len(seeds)} histories in {sum(os.times()[:4]):.0f} CPU seconds; seeds that failed: {failed or 'none'}")
+    return 1 if failed else 0
+
+
+def simulate_people(seeds: range) -> int:
+    """Run one history of entrants' commands for each seed, and return the exit status."""
+    failed = []
+    with TemporaryDirectory() as directory, open_network(Path(directory)) as network:
+        for seed in seeds:
+            say(str(result := run_people(network, seed)))
+            failed += [seed] if result.breach else []
     say(f"{len(seeds)} histories in {sum(os.times()[:4]):.0f} CPU seconds; seeds that failed: {failed or 'none'}")
     return 1 if failed else 0
 

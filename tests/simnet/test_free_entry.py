@@ -7,6 +7,7 @@ import pytest
 from tests.kit.free_entry.chain import Network, open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import HOUR, Kind, Scenario, Submission, generate_scenario
+from tests.kit.people.history import run_people
 
 SEEDS = (5, 21, 34, 47, 57)  # in 57, a reorg undoes a refund and a transfer long after the end
 
@@ -38,3 +39,9 @@ def test_seeds_cover_every_kind_of_fault() -> None:
 def test_relayer_that_leaves_out_a_step_is_detected(network: Network, step: str, breaches: list[str]) -> None:
     result = run_scenario(network, Scenario(0, (Submission(HOUR, 0, 1_000),)), lambda relayer: relayer.steps.pop(step))
     assert all(text in str(result) for text in breaches), str(result)
+
+
+@pytest.mark.parametrize("seed", [1, 2, 3, 4])
+def test_what_an_entrant_was_last_told_is_what_happens(network: Network, seed: int) -> None:
+    result = run_people(network, seed)
+    assert not result.breach, str(result)

@@ -55,10 +55,14 @@ class Contest:
 
     params: ProjectParams
 
-    def __init__(self, network: Network, chain: Chain, scenario: Scenario) -> None:
+    def __init__(self, network: Network, chain: Chain, scenario: Scenario, project_id: ProjectId = PROJECT) -> None:
+        self.project_id, self.metadata = project_id, METADATA
         self.network, self.chain, self.scenario = network, chain, scenario
         self.deployment = network.record.deployment
-        self.holdout, self.market = require_holdout(self.deployment, PROJECT), self.deployment.get_market(PROJECT)
+        self.holdout, self.market = (
+            require_holdout(self.deployment, self.project_id),
+            self.deployment.get_market(self.project_id),
+        )
         self.domain = Domain(self.deployment.chain_id, self.holdout.address)
         self.reader = HoldoutReader(chain, self.deployment)
         self.store = MemoryStore()
@@ -78,7 +82,7 @@ class Contest:
         market, deadline = self._open_market(), self.release_at - self.scenario.release_delay
         await market.certify(Verdict())
         await HoldoutContract(market.owner, self.deployment).open_with_guarantee(
-            PROJECT, keccak(DIGEST), deadline, self.guaranteed, params, slots=self.scenario.slots
+            self.project_id, keccak(DIGEST), deadline, self.guaranteed, params, slots=self.scenario.slots
         )
 
     async def fund(self, account: Address, amount: int, spender: Address | None = None) -> None:
@@ -90,7 +94,7 @@ class Contest:
                 await self.chain.send(account, self.network.usdc, "approve", spender, amount * self.unit)
 
     async def fetch(self) -> Competition:
-        return await self.reader.fetch_competition(PROJECT)
+        return await self.reader.fetch_competition(self.project_id)
 
     async def fetch_balance(self, account: Address) -> int:
         if self.scenario.has_token:
@@ -101,19 +105,21 @@ class Contest:
         """Release the test set, give a verdict, or send a keeper's call. Relayers must collect their own refunds."""
         if competition.phase is Phase.AWAITING_TEST_SET and now() >= self.release_at:
             await self.store.add(SEALED_SET)
-            await self.chain.send(HOST, self.holdout, "release", PROJECT, DIGEST)
+            await self.chain.send(HOST, self.holdout, "release", self.project_id, DIGEST)
             competition = await self.fetch()
         for duty in list_duties(CompetitionState(competition), Role.KEEPER):
             if duty.step is not Step.SETTLE or await self._decide(competition):
-                await self.chain.try_send(HOST, self.holdout, duty.step.value, PROJECT)
+                await self.chain.try_send(HOST, self.holdout, duty.step.value, self.project_id)
 
     async def _decide(self, competition: Competition) -> bool:
         """Give the running task its verdict, and return whether that is final."""
-        if (await self._submissions.fetch_stored_submission(PROJECT, competition.index)).outcome is Outcome.NONE:
+        if (
+            await self._submissions.fetch_stored_submission(self.project_id, competition.index)
+        ).outcome is Outcome.NONE:
             await self._open_market().certify(await self._score(competition))
             self.settle_at = now() + DAY
         if (
-            await self._submissions.fetch_stored_submission(PROJECT, competition.index)
+            await self._submissions.fetch_stored_submission(self.project_id, competition.index)
         ).outcome is not Outcome.IMPROVED:
             return True
         if is_final := now() >= self.settle_at:
@@ -123,7 +129,7 @@ class Contest:
     async def _score(self, competition: Competition) -> Verdict:
         gain = 0
         if competition.phase is Phase.VERIFICATION:
-            cid = await self._submissions.fetch_parameters_cid(PROJECT, competition.index)
+            cid = await self._submissions.fetch_parameters_cid(self.project_id, competition.index)
             try:
                 gain = read_gain(await self.store.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES))
             except Retry:
@@ -131,12 +137,12 @@ class Contest:
         return Verdict(Code.VALID, BASELINE_SCORE, BASELINE_SCORE + gain, gain)
 
     async def _build_params(self) -> ProjectParams:
-        rules, prize, fee = await self.reader.fetch_rules(PROJECT), 2 * self.guaranteed, self.unit // 1_000
+        rules, prize, fee = await self.reader.fetch_rules(self.project_id), 2 * self.guaranteed, self.unit // 1_000
         return make_prize_params(
             architecture_cid=await self.store.add(PRIZE_ARTEFACTS.architecture),
             parameters_cid=await self.store.add(build_model(0, "baseline")),
             evaluator_cid=await self.store.add(PRIZE_ARTEFACTS.evaluator),
-            metadata_cid=await self.store.add(METADATA.encode()),
+            metadata_cid=await self.store.add(self.metadata.encode()),
             token=self.token,
             pool=prize,
             max_reward=prize,

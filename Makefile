@@ -24,7 +24,7 @@ devnet: packages ## keep a network running and print how to use it
 test: prepare ## linters, types, unit and golden tests, and one paid submission
 	@$(RUN) -m tools.checks $(ARGS)
 
-test-rest: prepare ## the rest of the gate: contracts, chain, Kafka, sandbox and whole networks
+test-rest: prepare ## the rest of the gate: model training, contracts, chain, sandbox and whole networks
 	@$(RUN) -m tools.checks --rest $(ARGS)
 
 nightly: prepare ## both, and then the slow checks; ARGS=--resume goes on after a stop

@@ -29,7 +29,8 @@ LINT = "lint"
 CONTRACT_TESTS = "contracts"
 SLOW = "nightly"
 FIRST = frozenset({LINT, "unit", "golden", "e2e-payout"})  # the tiers and checks of `make test`
-NEXT_STEP = "`make test-rest` runs the rest of the gate: contracts, chain, Kafka, sandbox and whole networks."
+DEFERRED = frozenset({"unit-training", "unit-converters"})  # except for these, which train models for minutes
+NEXT_STEP = "`make test-rest` runs the rest of the gate: model training, contracts, chain, sandbox and whole networks."
 # Compiling all tests with the deployment settings takes over half an hour. So the gate uses quick settings for the
 # same sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
 QUICK = {"FOUNDRY_PROFILE": "quick"}
@@ -54,9 +55,11 @@ GATE_TESTS = {
     "chain-services": ["chain/services", "chain/cli"],
     "chain-other": ["chain"],
     "conformance": ["conformance"],
+    "unit-other": ["."],
+    "unit-training": ["unit/sdk/competitions", "unit/drafting"],
+    "unit-services": ["unit/services", "unit/operator", "unit/chain"],
     "unit-converters": ["unit/converters"],
     "unit-sdk": ["unit/sdk"],
-    "unit-other": ["."],
     "bus": ["bus"],
     "property": ["property"],
     "sandbox": ["sandbox"],
@@ -66,6 +69,7 @@ GATE_TESTS = {
 # The same for the slow tests. Those that start a whole network need every core.
 NIGHTLY_TESTS = {
     "slow-chain": ["chain"],
+    "installed-client": ["chain/cli/test_installed_client.py"],
     "slow-simnet": ["simnet"],
     "slow-converters": ["unit/converters"],
     "portal-histories": ["property/services/portal"],
@@ -138,6 +142,7 @@ def build_nightly_checks() -> list[Check]:
         ),
         *(_python(f"invariants-{part}", "-m", campaign.__name__, part, cores=CORES) for part in campaign.PARTS),
         *(Check(name, SLOW, tests[name], cores=CORES) for name in NIGHTLY_NETWORK_TESTS),
+        _python("lowest-versions", "-m", "tools.lowest", cores=CORES),
         _python("chaos", "-m", "devnet", "chaos", cores=CORES),
         *(_python(suite, "-m", "tools.containers", "test", suite, "-q", cores=CORES) for suite in SUITES),
     ]
@@ -192,7 +197,11 @@ def select_checks(only: Sequence[str] = (), *, rest: bool = False, nightly: bool
         raise ValueError(f"no check or tier is named {', '.join(unknown)}; there are {', '.join(names)}")
     if only:
         return [check for check in checks if check.tier in only or check.name in only]
-    return [check for check in checks if nightly or FIRST.isdisjoint({check.tier, check.name}) == rest]
+    return [check for check in checks if nightly or _is_first(check) != rest]
+
+
+def _is_first(check: Check) -> bool:
+    return bool(FIRST & {check.tier, check.name}) and check.name not in DEFERRED
 
 
 def run(

@@ -190,7 +190,8 @@ def test_traced_columns_are_close(code: Code) -> None:
 @pytest.mark.parametrize("code", [calendar, spans])
 def test_dates_are_exact_in_years_that_training_never_saw(code: Code) -> None:
     random, x = np.random.default_rng(1), np.resize(X, (20_000, X.shape[1]))
-    x[:, 5], x[:, 6] = random.integers(-200_000, 200_000, len(x)), random.integers(86_400, size=len(x))
+    days = 80_000 if pd.Timedelta(hours=1).unit == "ns" else 200_000  # pandas 2 overflows after the year 2262
+    x[:, 5], x[:, 6] = random.integers(-days, days, len(x)), random.integers(86_400, size=len(x))
     x[:3, 5:7] = [[8825, 48_599], [8825, 48_600], [8825, 48_601]]  # around 2024-02-29 13:30
     assert_same(code, is_exact=True, x=x)
 

@@ -182,13 +182,15 @@ ARROW_CASES = [
     (pa.array(["2000-01-02", None]), [1, np.nan]),
     (pa.array(["01/02/09"]), ["01/02/09"]),
     (pa.FixedShapeTensorArray.from_numpy_ndarray(np.eye(2)), [[1, 0], [0, 1]]),
-    (pa.array(["{}", None], pa.json_()), ["{}", None]),
+    *([(pa.array(["{}", None], pa.json_()), ["{}", None])] if hasattr(pa, "json_") else []),  # new in pyarrow 19
 ]
 
 
 @pytest.mark.parametrize("write", [parquet.write_table, feather.write_feather])
 @pytest.mark.parametrize("column, expected", ARROW_CASES, ids=[str(column.type) for column, _ in ARROW_CASES])
 def test_arrow_types_keep_their_values(tmp_path: Path, write, column: pa.Array, expected: list) -> None:
+    if write is parquet.write_table and column.type in (pa.string_view(), pa.binary_view()):
+        pytest.importorskip("pyarrow", "21")  # an older one cannot write the test's file
     write(pa.table({"x": pa.concat_arrays([column, column[:1]]), "y": [*range(len(column)), None]}), tmp_path / "t")
     np.testing.assert_array_equal(load_table(tmp_path / "t", "y").columns["x"], expected)
 

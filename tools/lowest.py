@@ -1,0 +1,35 @@
+"""Runs tests with the lowest declared version of every dependency: `python -m tools.lowest [PYTEST ARGUMENTS]`.
+
+The services need newer versions of a few packages than the client does. `test_installed_client.py` covers those.
+"""
+
+import subprocess
+import sys
+from collections.abc import Sequence
+from typing import Final
+
+from tools.environments import OLDEST_PYTHON, create_environment, resolve_lowest
+from tools.paths import ROOT
+from tools.real_parts import install_python
+
+FOLDER: Final = ROOT / ".cache" / "lowest"
+EXTRAS: Final = ("devnet", "keyring", "solvers", "torch", "tracing")  # they include all others
+TEST_LIBRARIES: Final = (
+    *("pytest", "pytest-asyncio", "hypothesis", "jsonschema", "trustme"),
+    *("catboost", "onnxruntime", "openpyxl", "skl2onnx"),
+)
+# The tests of the code that depends most on its libraries.
+TESTS: Final = (
+    *(f"tests/unit/{name}" for name in ("cli", "converters", "datasets", "kinds", "sdk/accounts", "signing")),
+    "tests/e2e/devnet/test_payout.py",
+)
+
+
+def main(arguments: Sequence[str]) -> int:
+    requirements = (*resolve_lowest(EXTRAS), *TEST_LIBRARIES, f"--editable={ROOT}")
+    python = create_environment(FOLDER, install_python(OLDEST_PYTHON), requirements)
+    return subprocess.call([python, "-m", "pytest", "-q", *(arguments or TESTS)], cwd=ROOT)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

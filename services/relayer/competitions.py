@@ -145,11 +145,15 @@ class Competitions:
 
     async def rejects_signature(self, snapshot: Snapshot, account: Address, digest: Digest, signature: bytes) -> bool:
         """Return whether a smart account's code would make the contract reject a signature of the account's key."""
+        if not await self.runs_code_of(snapshot, account):
+            return False
         holdout = require_holdout(self.deployment, snapshot.project_id).address
         return await rejects_signature(self._rpc, holdout, account, digest, signature)
 
-    async def has_code(self, account: Address) -> bool:
-        return bool(await fetch_code(self._rpc, account))
+    async def runs_code_of(self, snapshot: Snapshot, account: Address) -> bool:
+        """Return whether the contracts ask an account's code about its key's signatures, as they did before 0.6.0."""
+        release = self.deployment.get_release(snapshot.project_id)
+        return not release.tries_ecdsa_first and bool(await fetch_code(self._rpc, account))
 
     async def fetch_baseline_score(self, snapshot: Snapshot) -> Micro:
         """Return the baseline's score that operators certified in their check of the test set."""

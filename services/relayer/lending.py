@@ -104,7 +104,7 @@ class Lender:
         """Send a claim. If its author makes it fail, postpone it, so that the next model gets the bond."""
         model = plan.model
         reverted = self._reverted.get(model.project) or 0
-        if reverted >= MAX_REVERTED and await self._chain.has_code(model.account):
+        if reverted >= MAX_REVERTED and await self._chain.runs_code_of(snapshot, model.account):
             self._models.postpone(snapshot, model, "its author is a smart account, and too many such claims failed")
             return
         try:

@@ -65,7 +65,7 @@ class Reminders:
         """Tell the owner that the release is due, again late in its period, and again after a failed check."""
         start, details, owner = snapshot.competition.release_from, snapshot.competition.details, snapshot.project.owner
         is_late = details.release_until - snapshot.now <= (details.release_until - start) / LAST_FRACTION
-        kind = f"{'ReleaseClosing' if is_late else 'ReleaseDue'} {details.checks}"
+        kind = f"{'ReleaseClosing' if is_late else 'ReleaseDue'} {start}/{details.checks}"  # a class can be extended
         is_due = start <= snapshot.now < details.release_until
         if not is_due or not self._subscriptions.is_waiting(owner, snapshot.project_id, kind):
             return

@@ -48,9 +48,7 @@ async def validate_receiver(
 
 
 async def rejects_signature(rpc: Rpc, caller: Address, account: Address, digest: Digest, signature: bytes) -> bool:
-    """Return whether an account has code that does not confirm a signature to the contract `caller` (ERC-1271)."""
-    if not await fetch_code(rpc, account):
-        return False
+    """Return whether a smart account's code fails to confirm a signature to the contract `caller` (ERC-1271)."""
     data = _IS_VALID_SIGNATURE + encode(["bytes32", "bytes"], [digest, signature])
     return (await _simulate(rpc, caller, account, data) or b"")[:32] != _IS_VALID_SIGNATURE.ljust(32, b"\0")
 

@@ -120,6 +120,7 @@ class WalletPages:
                 "revealsInTurn": release.reveals_in_turn,
                 "hasGuarantees": release.has_guarantees,
                 "hasPayerClaims": release.has_payer_claims,
+                "triesEcdsaFirst": release.tries_ecdsa_first,
             }
         return {
             "chainId": deployment.chain_id,

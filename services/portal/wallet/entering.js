@@ -14,6 +14,7 @@ import { ProjectUploads, readBytes } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
 const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the entry. You need both to claim a prize yourself.";
+const UPGRADE_WARNING = "Do not upgrade this account to a smart account before the competition ends: on this market, that could void your entry.";
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
 export async function enter(session, options) {
@@ -66,7 +67,8 @@ export async function register(session, options) {
     const warnings = await leaveModel(session, options, project, entry, content).catch((error) => {
       throw new Error(`${registered}, but the relayer cannot finish for you. ${explain(error)} Submit it again to retry.`);
     });
-    return { text: [`${registered}, and the relayer has it. If it wins, the prize arrives in your wallet.`, ...warnings].join(" "), link };
+    const caution = project.maxReward && !project.market.triesEcdsaFirst ? [UPGRADE_WARNING] : [];
+    return { text: [`${registered}, and the relayer has it. If it wins, the prize arrives in your wallet.`, ...warnings, ...caution].join(" "), link };
   }
   return {
     text:

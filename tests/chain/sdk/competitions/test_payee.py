@@ -10,10 +10,12 @@ import pytest
 from devnet.token import deploy_usdc
 from tests.kit.chain.competition import BEST, ENTRANTS, GOOD
 from tests.kit.chain.market import ETHER
+from tests.kit.chain.releases import on_fifth_contracts
 from tests.kit.entrants import Entrants
 from tests.kit.relayed_world import PAY_TO, WALLET, World, on_both_markets
 from tests.kit.relayed_world import world as world  # noqa: PLC0414
 from tests.kit.relayer import RunningRelayer, release_with_real_check
+from zarathustra.chain.contract_releases import FIFTH, NEWEST
 from zarathustra.chain.wallets import validate_receiver
 from zarathustra.core.competition import Payee
 from zarathustra.core.errors import Invalid, Retry
@@ -150,12 +152,25 @@ async def test_token_prize_refuses_a_blocked_wallet_but_not_during_a_pause(world
     await validate_receiver(*place, token, WALLET)
 
 
-async def test_entry_wins_after_its_author_has_become_a_smart_account(world):
+@pytest.mark.parametrize(
+    ("market", "code"), [(NEWEST, REVERTS), (FIFTH, CONFIRMS_SIGNATURES)], ids=["newest", "0.5.0"], indirect=["market"]
+)
+async def test_entry_wins_after_its_author_has_become_a_smart_account(world, code):
     entrants = await enter_without_ether(world, relayer := await world.start_relayer())
-    await delegate(world, entrants.open(0).address, CONFIRMS_SIGNATURES)
+    assert ("Do not upgrade" in entrants.warnings) == (world.contest.market.deployment.release is FIFTH)
+    await delegate(world, entrants.open(0).address, code)
+    await entrants.enter(0, GOOD)
     await release_with_real_check(world.contest)
     await world.finish(relayer)
     assert await world.is_paid()
+
+
+@on_fifth_contracts
+async def test_older_contracts_refuse_a_smart_account_that_rejects_its_own_signature(world):
+    entrants = world.list_on_network(await world.start_relayer())
+    await delegate(world, entrants.open(0).address, REVERTS)
+    with pytest.raises(Invalid, match="enter with a plain account"):
+        await entrants.enter(0, BEST, **PAY_TO)
 
 
 async def test_retiring_relayer_takes_no_new_entry_and_pays_the_accepted_one(world):

@@ -8,6 +8,7 @@ import pytest
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BAD, BASELINE, BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest
 from tests.kit.chain.market import SALT, Verdict
+from tests.kit.chain.releases import on_fifth_contracts
 from tests.kit.metrics import count
 from tests.kit.relayer import (
     FUNDS,
@@ -44,6 +45,7 @@ async def set_code(contest: Contest, address: Address, code: str) -> None:
     await contest.market.rpc.call("anvil_setCode", "0x" + address.hex(), code)
 
 
+@on_fifth_contracts
 async def test_bond_goes_to_the_next_model_after_bad_claims(contest):
     slow, revoked = (square_parameters(noise=noise) for noise in (0.01, 0.02))
 

@@ -27,6 +27,10 @@ from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers, sign_in
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 
+UPGRADE_WARNING: Final = (
+    "Do not upgrade this account to a smart account (EIP-7702) before the competition ends. Its contracts are older "
+    "than 0.6.0, so the account's code could then void your entry."
+)
 KEY_WARNING: Final = (
     "Keep your account's secret key until the prize has arrived. With contracts or a relayer of 0.4.0, anybody can "
     "have a prize paid to your account instead of your wallet."
@@ -178,10 +182,13 @@ def needs_withdrawal(client: Client, view: RelayerView) -> bool:
 
 async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: Notify) -> None:
     """Tell one relayer where to send the prize. Raises Invalid(BAD_ARGUMENT) if it has a later, different wallet."""
+    asks_code = not client.reader.deployment.get_release(view.project_id).tries_ecdsa_first
     if needs_withdrawal(client, view):
         await authorize_withdrawal(client, view.client, view.project_id, payee.address)
-        notify(build_warning(KEY_WARNING))
+        notify(build_warning(KEY_WARNING + f" {UPGRADE_WARNING}" * asks_code))
         return
+    if asks_code:
+        notify(build_warning(UPGRADE_WARNING))
     try:
         await (await sign_in(client, view.client)).set_payee(view.project_id, payee.address, payee.sequence)
     except ZarathustraError:

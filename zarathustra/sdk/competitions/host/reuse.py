@@ -15,7 +15,7 @@ PAGE: Final = 8  # competitions that are read at once
 
 
 async def validate_unused(reader: Reader, test_set: bytes) -> None:
-    """Raise Invalid(WRONG_TEST_SET) if a competition on this network has released a test set, or still may.
+    """Raise Invalid(BAD_ARGUMENT) if a competition on this network has released a test set, or still may.
 
     A repeated `project init` hides the same rows under a new seal. Only the machine that published them can see that.
     """
@@ -27,7 +27,7 @@ async def validate_unused(reader: Reader, test_set: bytes) -> None:
         competitions = await asyncio.gather(*map(reader.holdout.fetch_competition, page))
         for project_id, one in zip(page, competitions, strict=True):
             if _has_spent(one) and (one.seal == seal or _has_same_rows(one, test_set)):
-                raise Invalid(Reason.WRONG_TEST_SET, _explain(project_id, one), project_id=project_id)
+                raise Invalid(Reason.BAD_ARGUMENT, _explain(project_id, one), project_id=project_id)
 
 
 def _is_public(competition: Competition) -> bool:

@@ -48,7 +48,9 @@ from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core import gas_costs as gas
 from zarathustra.core.competition import Choice, Phase
+from zarathustra.core.formatting.amounts import parse_amount
 from zarathustra.sdk.accounts.credits import withdraw_credit
+from zarathustra.sdk.administration.founding import TEST_FUNDING
 from zarathustra.sdk.audits.disputes import dispute
 from zarathustra.sdk.operators.restaking import plan_restaking, restake
 from zarathustra.sdk.publishing.owner import publish_project
@@ -278,3 +280,22 @@ async def test_keeper_slashes_restaked_funds(market):
         for call in await keeper.find_slash_calls():
             await keeper.send(call)
     assert await token.faucet.fetch_balance(WALLET) > 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("fork", "release"), [("amsterdam", NEWEST)])
+async def test_relayer_with_the_funds_of_the_test_preset_gets_a_prize_paid(market, tmp_path, monkeypatch):
+    monkeypatch.setattr("tests.kit.relayer.FUNDS", parse_amount(f"{TEST_FUNDING.relayer_eth} ETH"))
+    settings = {name.lower(): value for name, value in TEST_FUNDING.relayer_settings.items()}
+    settings |= {"max_bonds": (f"ETH={TEST_FUNDING.eth_bonds}",), "scoring_hours": 1, "deadline_margin_seconds": 1}
+    prize, fee = ETHER // 100, AMSTERDAM.compute_gas(gas.TASK) * 2 * 10**9  # the default fee at 1 gwei
+    amounts = {"pool": prize, "max_reward": prize, "guaranteed": prize, "fee": fee, "bond": 2 * fee, "budget": 4 * fee}
+    async with prepare_contest(market, tmp_path, ()) as prepared, run_relayer(prepared, **settings) as running:
+        contest = await publish(prepared, **amounts, reward_rate=1)
+        (entrant,) = await register_all(running, contest, [BEST])
+        await entrant.leave_encrypted()
+        await entrant.account.set_payee(1, WALLET, 1)
+        await release_with_real_check(contest)
+        await running.work()
+        await finish(running, contest)
+    assert await market.reader.fetch_balance(WALLET) == prize

@@ -79,11 +79,11 @@ async def test_join_code_admits_one_of_several_concurrent_requests(prepared):
             asyncio.Barrier(2),
         )
 
-        async def wait_for_both(_account):
+        async def wait_for_both(*_arguments: object):
             await barrier.wait()
             return False
 
-        running.relayer.context.chain.has_code = wait_for_both  # the last step of a choice's validation
+        running.relayer.context.chain.rejects_signature = wait_for_both  # the last step of a choice's validation
         results = await asyncio.gather(*(choose(one, 1, code=1) for one in entrants), return_exceptions=True)
     assert ["another account has used" in error.message for error in results if error] == [True]
 

@@ -4,7 +4,8 @@ A competition's first bond is reserved when entrants start to rely on it, and an
 Everything else is derived from the chain, so that neither a reorg nor a crash can strand a bond.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from sqlite3 import Row
 from typing import Final
@@ -17,7 +18,7 @@ from services.relayer.wallet import DAY, Funds
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.competition import Claim, ClaimStatus
 from zarathustra.core.errors import Retry
-from zarathustra.core.gas_costs import CLAIM, GasUse
+from zarathustra.core.gas_costs import CLAIM, RELAYER_DUTIES, GasUse
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 
@@ -39,6 +40,7 @@ class Loan:
         fees: The cost of extending claims, which never comes back. The latest was paid during the task `extended_in`.
         claims_sent: The number of claims and moves, the latest of them at the chain's time `claimed_at`.
         ended_at: When nothing was reserved any more.
+        promised_gas: The gas of its duties when the first bond was reserved, or 0 if that is unknown.
     """
 
     project: ProjectId
@@ -51,6 +53,7 @@ class Loan:
     claims_sent: int = 0
     claimed_at: int = 0
     ended_at: int | None = None
+    promised_gas: int = 0
 
 
 def derive_loan(known: Loan, own: Collection[Claim], bond: Wei, *, may_claim: bool) -> Loan:
@@ -68,6 +71,7 @@ class Bonds:
         self._database = context.database
         self._terms = context.chain.terms
         self._wallet = context.wallet
+        self._pending_cost = 0
         self._lost = context.runtime.metrics.counter("bonds_lost", "Bonds that were forfeited")
 
     def get_loan(self, snapshot: Snapshot) -> Loan:
@@ -77,7 +81,7 @@ class Bonds:
     def save(self, loan: Loan) -> None:
         loan = replace(loan, ended_at=None if loan.reserved else loan.ended_at or self._context.now)
         values = (str(value) if name in AMOUNTS else value for name, value in vars(loan).items())
-        self._database.write("INSERT OR REPLACE INTO loans VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", *values)
+        self._database.write("INSERT OR REPLACE INTO loans VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", *values)
 
     def reconcile(self, snapshot: Snapshot) -> None:
         """Bring a competition's loan in line with the chain."""
@@ -96,13 +100,14 @@ class Bonds:
     def compute_spare_ether(self, funds: Funds, *, new_competitions: int = 0) -> int:
         """Return the balance without the bonds and the gas that the relayer's promises need."""
         count = sum(one.reserved > 0 for one in self._list_recent()) + new_competitions
-        gas = compute_gas_reserve(count, funds.schedule, price=funds.price, max_price=self._wallet.max_price)
+        spike = self._wallet.max_price if new_competitions else self._compute_spike_price(funds)
+        gas = compute_gas_reserve(count, funds.schedule, price=funds.price, max_price=spike)
         return funds.balance - self._sum_promised(COIN) - gas
 
     async def is_short_of_gas(self) -> bool:
         """Return whether one more claim would spend ETH that the promised bonds and essential transactions need."""
         funds, count = await self._wallet.fetch_funds(), sum(one.reserved > 0 for one in self._list_recent())
-        essential = count * compute_essential_cost(funds.schedule, price=funds.price, max_price=self._wallet.max_price)
+        essential = count * self._compute_reserve(funds)
         return funds.balance - self._sum_promised(COIN) - essential < funds.compute_cost(CLAIM)
 
     async def require_affordable(self, snapshot: Snapshot, gas: GasUse, fee: int = 0) -> None:
@@ -114,7 +119,7 @@ class Bonds:
         if not (others := [one for one in self._list_recent() if one.reserved and one.project != own.project]):
             return
         funds = await wallet.fetch_funds()
-        reserve = compute_essential_cost(funds.schedule, price=funds.price, max_price=wallet.max_price)
+        reserve = self._compute_reserve(funds)
         cost, spent = funds.compute_cost(gas) // 2, wallet.sum_costs(own.project, *FROM_RESERVE)
         if own.token == COIN:
             cost, spent = cost + fee, spent + own.fees
@@ -134,12 +139,34 @@ class Bonds:
             raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is reserved for claims")
         return gas
 
+    @contextmanager
+    def spending(self, cost: int) -> Iterator[None]:
+        """Count pending registrations as spent, so that competitions in one round do not plan with the same ETH."""
+        self._pending_cost += cost
+        try:
+            yield
+        finally:
+            self._pending_cost -= cost
+
     def _compute_unreserved(self, funds: Funds, loans: Collection[Loan]) -> int:
         """Return the balance without the promised bonds and the rest of these competitions' gas reserves."""
-        reserve = compute_essential_cost(funds.schedule, price=funds.price, max_price=self._wallet.max_price)
+        reserve = self._compute_reserve(funds)
         # Whatever its claims have cost, a competition needs half of its reserve for the reveal and the payout.
         kept = sum(max(reserve // 2, reserve - self._wallet.sum_costs(one.project, *FROM_RESERVE)) for one in loans)
-        return funds.balance - self._sum_promised(COIN) - kept
+        return funds.balance - self._sum_promised(COIN) - kept - self._pending_cost
+
+    def _compute_reserve(self, funds: Funds) -> int:
+        return compute_essential_cost(funds.schedule, price=funds.price, max_price=self._compute_spike_price(funds))
+
+    def _compute_spike_price(self, funds: Funds) -> int:
+        """Return the gas price up to which the ETH that was set aside finishes the running competitions.
+
+        A fork that raises their gas lowers this price. Larger reserves could exceed the balance, and would then stop
+        the registration of accepted entries even while gas is cheap.
+        """
+        gas = funds.schedule.compute_gas(RELAYER_DUTIES)
+        promised = [min(gas, one.promised_gas or gas) for one in self._list_recent() if one.reserved] or [gas]
+        return self._wallet.max_price * sum(promised) // (gas * len(promised))
 
     def find_objection(self, snapshot: Snapshot) -> str:
         """Return why the relayer's terms rule out a competition's models, or an empty string if they do not."""
@@ -172,10 +199,13 @@ class Bonds:
 
     async def reserve(self, snapshot: Snapshot) -> str:
         """Set a competition's first bond aside. Return why that is not possible, or an empty string."""
+        # This read comes first, because nothing may be awaited between the check of the limits and the write.
+        is_new = snapshot.has_prize and not self.get_loan(snapshot).reserved
+        gas = (await self._wallet.fetch_funds()).schedule.compute_gas(RELAYER_DUTIES) if is_new else 0
         refusal, loan = await self.find_refusal(snapshot), self.get_loan(snapshot)
         if not refusal and not loan.reserved and snapshot.has_prize and snapshot.phase in ACCEPTING:
             self._database.track(snapshot.project_id)
-            self.save(replace(loan, reserved=snapshot.params.bond))
+            self.save(replace(loan, reserved=snapshot.params.bond, promised_gas=gas))
         return refusal
 
     def set_aside(self, snapshot: Snapshot, count: int) -> None:

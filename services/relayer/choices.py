@@ -11,7 +11,7 @@ from services.relayer.policy import Purpose
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core import gas_costs
 from zarathustra.core.competition import NO_ADMISSION, Phase
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.codec import decode, encode
@@ -117,7 +117,9 @@ class Choices:
             self._deliver(snapshot, request, wallet.choose_purpose(snapshot.project_id, count * cost))
             for count, (request, _) in enumerate(queued, 1)
         ]
-        for error in await asyncio.gather(*sending, return_exceptions=True):  # none may outlive the round
+        with bonds.spending(len(queued) * cost):
+            errors = await asyncio.gather(*sending, return_exceptions=True)  # none may outlive the round
+        for error in errors:
             if error is not None:
                 raise error
 
@@ -161,13 +163,19 @@ class Choices:
         if snapshot.phase is not Phase.REGISTRATION:
             return "the deadline has passed"
         project_id, wallet, choice = snapshot.project_id, self._context.wallet, request.choice
-        holdout = require_holdout(self._context.chain.deployment, project_id)
+        chain = self._context.chain
+        holdout = require_holdout(chain.deployment, project_id)
+        # Older contracts can run a signer's code, and a round must not cost more than was set aside for it.
+        cap = None if chain.deployment.get_release(project_id).tries_ecdsa_first else gas_costs.FIRST_CHOICE
         signed = request.account, choice.commitments, choice.sequence, request.signature
         try:
             await wallet.send(
-                project_id, purpose, holdout, "choose", project_id, *signed, request.admission or NO_ADMISSION
+                project_id, purpose, holdout, "choose", project_id, *signed, request.admission or NO_ADMISSION, cap=cap
             )
         except Invalid as error:
+            signers = (request.account, snapshot.project.owner)
+            if "block" in error.details and not any([await chain.runs_code_of(snapshot, one) for one in signers]):
+                raise Retry(Reason.RPC_ERROR, "the choice failed only in its block, as at a fork") from error
             if not await self._is_on_chain(snapshot, request):  # otherwise another relayer was first
                 return f"the contract rejected the choice: {error.details.get('error', error.reason.short)}"
         return ""

@@ -66,7 +66,7 @@ class Database:
             )
             amounts = map(str, (reserved, staked, lost, sum(int(one["fees"]) for one in bonds)))
             values = project_id, token, *amounts, None if reserved else ended_at
-            self.write("INSERT INTO loans VALUES (?, ?, ?, ?, ?, ?, '', 0, 0, ?)", *values)
+            self.write("INSERT INTO loans VALUES (?, ?, ?, ?, ?, ?, '', 0, 0, ?, 2500000)", *values)
         self.write("DROP TABLE bonds")
 
     def close(self) -> None:

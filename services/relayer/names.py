@@ -6,6 +6,7 @@ from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import decline
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address
 from zarathustra.relaying.messages import (
     NameRequest,
     TeamRequest,
@@ -44,7 +45,7 @@ class DisplayNames:
         limit = MAX_NAMES if self._database.is_entrant(account) else MAX_OPEN_NAMES
         if latest is None and self._database.read_value("SELECT count(*) FROM names") >= limit:
             raise decline("the relayer takes no more names")
-        self._quota.take(client)
+        self._take_quota(request.account, client)
         values = account, request.name, normalized, request.time, request.signature
         self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
 
@@ -57,8 +58,13 @@ class DisplayNames:
         limit = MAX_TEAMS if self._database.is_entrant(request.account) else MAX_OPEN_TEAMS
         if latest is None and self._database.read_value("SELECT count(*) FROM teams") >= limit:
             raise decline("the relayer takes no more teams")
-        self._quota.take(client)
+        self._take_quota(request.account, client)
         self._database.write("INSERT OR REPLACE INTO teams VALUES (?, ?, ?, ?)", *vars(request).values())
+
+    def _take_quota(self, account: Address, client: str) -> None:
+        """Count a request. An invited account has its own quota, because a class shares an IP address."""
+        is_invited = self._database.read_row("SELECT 1 FROM choices WHERE account = ? AND state != 'missed'", account)
+        self._quota.take(account.hex() if is_invited else client)
 
     def list_teams(self) -> Teams:
         return Teams(tuple(TeamRequest(*row) for row in self._database.read("SELECT * FROM teams WHERE members != ''")))

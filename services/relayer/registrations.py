@@ -192,8 +192,9 @@ class Registrations:
         rows = rows[: _fit_batch(funds, available)]
         holdout = require_holdout(self._context.chain.deployment, project_id)
         arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
-        purpose = wallet.choose_purpose(project_id, _compute_cost(funds, len(rows)))
-        receipt = await wallet.send(project_id, purpose, holdout, "registerMany", *arguments)
+        purpose = wallet.choose_purpose(project_id, cost := _compute_cost(funds, len(rows)))
+        with self._bonds.spending(cost):
+            receipt = await wallet.send(project_id, purpose, holdout, "registerMany", *arguments, cap=None)
         self._set_state(snapshot, rows, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
 
     def _is_due(self, batch: Sequence[Row]) -> bool:

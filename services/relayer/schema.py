@@ -52,7 +52,7 @@ CREATE TABLE IF NOT EXISTS release_keys (project INTEGER PRIMARY KEY, public BLO
 CREATE TABLE IF NOT EXISTS loans (
     project INTEGER PRIMARY KEY, token BLOB NOT NULL, reserved TEXT NOT NULL, staked TEXT NOT NULL, lost TEXT NOT NULL,
     fees TEXT NOT NULL, extended_in TEXT NOT NULL, claims_sent INTEGER NOT NULL, claimed_at INTEGER NOT NULL,
-    ended_at INTEGER);
+    ended_at INTEGER, promised_gas INTEGER NOT NULL DEFAULT 2500000);
 CREATE TABLE IF NOT EXISTS payments (
     transaction_hash BLOB PRIMARY KEY, project INTEGER NOT NULL, amount TEXT NOT NULL, gas_credit TEXT NOT NULL,
     reserved_bytes INTEGER NOT NULL, reserved_seconds INTEGER NOT NULL);
@@ -112,7 +112,9 @@ ORDER BY old.rowid;
 DROP TABLE models_1;
 UPDATE withdrawals SET retry_at = NULL WHERE state = 'sent';
 """
+# Earlier versions reserved 2,500,000 gas for each competition.
 _FROM_2: Final = """
+ALTER TABLE loans ADD COLUMN promised_gas INTEGER NOT NULL DEFAULT 2500000;
 ALTER TABLE models ADD COLUMN sequence INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE models ADD COLUMN public_score INTEGER;
 ALTER TABLE models ADD COLUMN stored_at INTEGER NOT NULL DEFAULT 0;

@@ -172,18 +172,26 @@ class Wallet:
         function: str,
         *arguments: object,
         value: Wei = NO_VALUE,
+        cap: GasUse | None = FOREIGN_GAS_CAP,
     ) -> Receipt:
         """Call a contract, and return once the transaction is mined.
 
-        Raises Invalid if the call reverts or needs more than FOREIGN_GAS_CAP, with the detail `was_sent` if that cost
+        Raises Invalid if the call reverts or needs more gas than `cap`, with the detail `was_sent` if that cost
         gas. Raises Retry if gas is too expensive, or if it is not mined in time; it may still be mined later.
         """
         transaction = _build(contract, function, arguments, value)
-        return await self._send(project_id, purpose, function, transaction)
+        return await self._send(project_id, purpose, function, transaction, cap)
 
-    async def _send(self, project_id: ProjectId, purpose: Purpose, function: str, transaction: Transaction) -> Receipt:
+    async def _send(
+        self,
+        project_id: ProjectId,
+        purpose: Purpose,
+        function: str,
+        transaction: Transaction,
+        cap: GasUse | None = FOREIGN_GAS_CAP,
+    ) -> Receipt:
         # Entrants' wallets and receivers can be contracts, whose code would run at the relayer's expense.
-        limit = None if purpose is Purpose.DUTY or function == "registerMany" else FOREIGN_GAS_CAP
+        limit = None if purpose is Purpose.DUTY else cap
         capped = Transaction(transaction.to, transaction.data, transaction.value, max_gas=limit)
         order = _Order(project_id, purpose)
         _ORDER.set(order)

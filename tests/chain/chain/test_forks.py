@@ -129,6 +129,10 @@ async def test_schedule_and_transfers_follow_the_fork(tmp_path):
         assert await rpc.w3.eth.get_balance(WALLET) == 5
         assert 200_000 < receipt.gas_used < AMSTERDAM.compute_gas(gas.ETH_TRANSFER)
 
+        probed = compute_contract_address(compute_contract_address(bytes(20), 0), 2)  # by a call without a sender
+        await rpc.chain.fund(rpc, probed, 1)
+        assert await fetch_gas_schedule(rpc) == AMSTERDAM
+
 
 IN_GATE = {("amsterdam", NEWEST, "ETH"), ("fork at claim", FIFTH, "USDC")}
 COMPETITIONS = [

@@ -3,6 +3,7 @@
 The node simulates a constructor that reads the remaining gas before and after each operation.
 """
 
+import secrets
 from itertools import pairwise
 from typing import Any, Final
 
@@ -29,7 +30,8 @@ PROBE_GAS: Final = 10_000_000
 
 async def fetch_gas_schedule(rpc: Rpc) -> GasSchedule:
     """Return the prices of new state at the latest block. It takes one `eth_call`."""
-    request = {"data": PROBE, "gas": format_quantity(PROBE_GAS)}
+    # With a known sender, anybody could fund the accounts that the probe creates, so that they would not be new.
+    request = {"from": "0x" + secrets.token_hex(20), "data": PROBE, "gas": format_quantity(PROBE_GAS)}
     schedule: GasSchedule = await rpc.call("eth_call", request, LATEST, parse=_parse_schedule)
     return schedule
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
@@ -73,6 +74,24 @@ async def test_only_its_own_competitions_queue_gets_a_late_choice_refused(prepar
         with pytest.raises(Invalid, match="than it can send before the deadline"):
             await choose(running, 1, ROUND)
         await choose(running, 2, ROUND)
+
+
+async def test_choice_that_runs_out_of_gas_is_sent_again_in_the_next_round(prepared):
+    async with run_relayer(await prepared.publish(INVITED)) as running:
+        student = await choose(running, 1, 0)
+        with patch("zarathustra.chain.sending.transactions.add_gas_margin", lambda estimate: estimate // 2):
+            await running.work()
+        assert not (await prepared.reader.holdout.fetch_choice(1, student)).sequence
+        await running.work()
+        assert (await prepared.reader.holdout.fetch_choice(1, student)).sequence
+
+
+async def test_invited_accounts_do_not_share_a_quota_of_names(prepared):
+    async with run_relayer(await prepared.publish(INVITED), entries_per_client=1) as running:
+        for number in range(2):
+            await choose(running, 1, number)
+            await (await running.sign_in(EcdsaSecretKey.from_int(0xF000 + number))).set_name("ab"[number] * 3)
+        assert len(await running.client.fetch_names()) == 2
 
 
 async def test_client_waits_out_a_rate_limit_but_not_forever(prepared, monkeypatch):

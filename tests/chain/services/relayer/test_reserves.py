@@ -5,6 +5,7 @@ import pytest
 from services.relayer.bonds import SHORT_OF_GAS
 from services.relayer.policy import Purpose
 from tests.kit.chain.competition import BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest
+from tests.kit.chain.gas import AMSTERDAM
 from tests.kit.chain.market import ETHER
 from tests.kit.relayer import (
     FUNDS,
@@ -155,3 +156,33 @@ async def test_only_the_first_transfer_of_a_prize_may_use_anothers_reserve(conte
             running.relayer.context.database.write("UPDATE withdrawals SET transactions = ?", earlier)
             await running.work()
             assert (await fetch_balance(contest, payee) == 0) == bool(earlier)
+
+
+async def test_fork_stops_new_promises_but_not_the_entries_of_a_running_competition(prepared, monkeypatch):
+    async def fetch_after_fork(_rpc):
+        return AMSTERDAM
+
+    contest = await prepared.publish(PRIZE_TERMS)
+    async with run_relayer(prepared) as running:
+        await set_balance(prepared, 2 * BOND + GAS_FUNDS)
+        accepted = FreeEntrant(await running.sign_in(ENTRANTS[0]), 1, BEST)
+        await accepted.register()
+        assert not await running.relayer.bonds.find_shortage(bytes(20), 1)
+    monkeypatch.setattr("services.relayer.wallet.fetch_gas_schedule", fetch_after_fork)
+    async with run_relayer(prepared) as running:
+        await set_balance(prepared, BOND + GAS_FUNDS)
+        for entrant in (accepted, *await register_all(running, contest, [GOOD])):
+            assert (await contest.reader.holdout.fetch_entry(1, entrant.address, entrant.commitment)).registered_at
+        assert await running.relayer.bonds.find_shortage(bytes(20), 1) == SHORT_OF_GAS
+
+
+async def test_competitions_in_one_round_do_not_spend_the_same_ether(prepared):
+    contests = [await prepared.publish(PRIZE_TERMS) for _ in range(2)]
+    async with run_relayer(prepared) as running:
+        account = await running.sign_in(ENTRANTS[0])
+        for contest in contests:
+            await account.register(contest.project_id, b"\x01" * 32)
+        await make_gas_expensive(prepared)
+        await set_balance(prepared, 2 * (BOND + RESERVE) + 13 * ETHER // 1_000)  # the limit of one registration
+        await running.relayer.registrations.step()
+        assert await prepared.market.rpc.w3.eth.get_transaction_count(RELAYER) == 1

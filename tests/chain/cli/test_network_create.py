@@ -63,6 +63,7 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
         assert "send it 0.1 ETH and 5 USDC" in await run(*create, "--yes")
         (website / "public" / "network.json").unlink()  # as if the command had been killed at its very end
         again = await run(*create, "--yes")
+        assert "THEIR-DOMAIN --gas '0.01 ETH'" in again
         assert "up to about 0 ETH" in again
         assert not re.search(r"block \d+ \d+ gas", again)
         assert "already has a network" in await run(*create, "--yes", status=1)
@@ -82,7 +83,6 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
             url, node = str(server.make_url("/")), "--set=ETH_RPC_URLS=https://node.example/API-KEY"
             await run("user", "network", "add", "main", url)
             joined = await run("ann", "operator", "init", f"--network={url}", "--domain=ann.example.org", node, "--yes")
-    assert "gas 0.01 ETH to" in joined
     assert "registered with 0.01 ETH" in joined
     assert "set-gateway my-operator https://ann.example.org" in joined
     assert "COMPOSE_PROFILES='operator,site,tls'" in (tmp_path / "my-operator" / "compose.env").read_text()

@@ -139,7 +139,8 @@ def _show_next_steps(steps: Steps, founding: Founding, folder: WebsiteFolder) ->
     funds, relayer = f"{founding.funding.relayer_eth} ETH{usdc}", folder.relayer_address
     steps.add("relayer", f"{format_address(relayer)}: send it {funds}", relayer=relayer)
     steps.add("start it with", f"cd {folder.path} && docker compose up -d")
-    steps.add("operators run", f"zarathustra operator init --network {founding.url} --domain THEIR-DOMAIN")
+    gas = " --gas '0.01 ETH'" if founding.has_test_preset else ""
+    steps.add("operators run", f"zarathustra operator init --network {founding.url} --domain THEIR-DOMAIN{gas}")
     steps.add("users run", f"zarathustra network add main {founding.url}", url=founding.url)
     if not adopt_network(folder.network_file):
         steps.add("your profile", f"keeps its other network: pass --network {folder.network_file} to use this one")

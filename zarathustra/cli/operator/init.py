@@ -41,7 +41,6 @@ from zarathustra.sdk.operators.compose import ENV_FILE, Compose
 from zarathustra.sdk.operators.joining import (
     Costs,
     add_restaking,
-    choose_gas_money,
     fetch_costs,
     fetch_obstacles,
     register_keys,
@@ -87,8 +86,9 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
 @click.option(
     "--gas",
     type=AMOUNT,
-    help="Gas money for the signing account and the keeper's account, each. Default: 0.1 ETH, or 0.01 ETH on a public "
-    "test chain whose minimum stake is at most that.",
+    default="0.1 ETH",
+    show_default=True,
+    help="Gas money for the signing account and the keeper's account, each.",
 )
 @image_option
 @click.option("--namespace", default="zarathustra", show_default=True, help="The Kubernetes namespace.")
@@ -335,7 +335,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         settings=settings,
         token=token,
         stake=stake,
-        gas=choose_gas_money(network.record) if options["gas"] is None else options["gas"],
+        gas=options["gas"],
         percent=options["percent"],
     )
 

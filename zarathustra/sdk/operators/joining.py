@@ -12,7 +12,6 @@ from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.governing.administration import STAKE, fetch_settings
-from zarathustra.chain.public_chains import HOODI, SEPOLIA
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.chain.tokens import fetch_token_balance
@@ -20,7 +19,7 @@ from zarathustra.core import gas_costs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, Slot, Wei
+from zarathustra.core.types import Address, Slot, Wei
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import RestakePlan, plan_restaking
@@ -46,12 +45,6 @@ class Costs:
     @property
     def is_due(self) -> bool:
         return bool(self.stake or self.transfers or (self.restaking and self.restaking.is_due))
-
-
-def choose_gas_money(record: DeploymentRecord) -> Wei:
-    """Return the default ETH for each gas-paying account. It is smaller on networks that are funded from faucets."""
-    is_small = record.parameters.stake_token == ZERO_ADDRESS and record.parameters.min_stake <= CENT
-    return Wei(CENT if is_small and record.chain_id in (SEPOLIA.chain_id, HOODI.chain_id) else 10 * CENT)
 
 
 async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, gas: Wei) -> Costs:

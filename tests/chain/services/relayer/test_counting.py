@@ -150,6 +150,9 @@ async def test_earliest_registration_of_equal_entries_gets_the_first_claim(prepa
         await running.work()
         claims = await contest.reader.holdout.fetch_claims(1)
         assert [one.author for one in claims] == [one.address for one in entrants[:2]]
+        kept = running.relayer.models.list_scored(1)
+        assert [one.account for one in kept] == [one.address for one in entrants]
+        assert kept[0].rank > kept[1].rank > kept[2].rank
 
 
 async def test_best_public_score_is_scored_first_except_that_bonded_entries_precede_it(prepared):

@@ -89,7 +89,8 @@ def is_close(found: Array, expected: Array, case: Case) -> bool:
     return found.shape == numbers.shape and np.allclose(found, numbers, case.rtol, margin, equal_nan=True)
 
 
-@pytest.mark.parametrize(("is_sample", "min_right"), [(True, 50), pytest.param(False, 1_200, marks=pytest.mark.slow)])
+# The cases, and so the sample, differ between versions of onnx.
+@pytest.mark.parametrize(("is_sample", "min_right"), [(True, 45), pytest.param(False, 1_200, marks=pytest.mark.slow)])
 def test_standard_onnx_node_tests_pass_or_are_rejected(is_sample: bool, min_right: int) -> None:
     names = defaultdict(list)
     for case in list_cases(is_sample=is_sample):

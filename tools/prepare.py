@@ -91,7 +91,7 @@ def prepare(for_checks: bool) -> None:
     started = time.monotonic()
     run_steps(started, [("Virtual environment and uv", install_uv)])
     run_steps(started, [("Python packages, Node and Java", install_python)])
-    only_for_checks = [
+    only_for_checks: list[Step] = [
         ("torch and CatBoost", install_libraries),
         ("Foundry, solc, linters and viem", install_node_modules),
         ("slither", install_slither),

@@ -5,13 +5,17 @@ import { buildTypedData, chooseSequence } from "./relayer.js";
 
 const MAX_CLOCK_SKEW_MS = 86_400_000;
 
-// Give each relayer the account's current `status`, or none if it does not respond.
+// Give each relayer the account's current `status`. One that does not respond keeps any earlier one, and `isStale`.
 export function refreshStatuses(relayers, project) {
-  return Promise.all(relayers.map(async (one) => (one.status = await one.fetchStatus(project).catch(() => undefined))));
+  const refresh = async (relayer) => {
+    const status = await relayer.fetchStatus(project).catch(() => undefined);
+    Object.assign(relayer, { status: status ?? relayer.status, isStale: !status });
+  };
+  return Promise.all(relayers.map(refresh));
 }
 
 export function haveAllResponded(relayers) {
-  return relayers.filter(({ status }) => status).length === relayers[0].wallet.relayerUrls.length;
+  return relayers.filter(({ isStale }) => !isStale).length === relayers[0].wallet.relayerUrls.length;
 }
 
 // Return the commitments whose files a relayer has, the oldest first.
@@ -31,9 +35,8 @@ export function findLatestSequence(reported) {
   return Math.max(0, ...reported.filter((one) => Number.isInteger(one) && one < Date.now() + MAX_CLOCK_SKEW_MS));
 }
 
-// Return the latest picks that the account has signed.
-export async function findPicks(relayers, { id }) {
-  let latest = { commitments: [], sequence: 0 };
+// Return the latest picks that the account has signed, which may be the given ones.
+export async function findPicks(relayers, { id }, latest = { commitments: [], sequence: 0 }) {
   for (const { status, address, wallet } of relayers) {
     const { picks, signature } = status?.picks ?? {};
     if (!(picks?.sequence > latest.sequence)) continue;

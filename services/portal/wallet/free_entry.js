@@ -1,7 +1,7 @@
 // Enters converted predictions for a browser's own account, as `submission submit --pay-to` does. It is safe to repeat.
 import { keccak256, zeroHash } from "viem";
 
-import { changePicks, findPicks, haveAllResponded, listHeld, sendPicks } from "./candidates.js";
+import { changePicks, findPicks, haveAllResponded, listHeld, listScores, refreshStatuses, sendPicks } from "./candidates.js";
 import { explain } from "./chain.js";
 import { RELAYED_SLOTS } from "./counting.js";
 import { connectRelayers, Leaver, REPLACES, requireOffer } from "./leaving.js";
@@ -15,7 +15,7 @@ const REGISTRATION = 1; // a phase
 const LATE_SECONDS = 13 * 3_600; // closer to the deadline, a relayer may be down for too long to repair a reorg
 
 // `session.dialog` also takes warnings, the score and the place. Return whether the entry `counts`, and whether it
-// `isProvisional`, because a reorg could still drop it for good.
+// `isProvisional`, because a reorg could still drop it for good. With `needsScore`, a public score could give it a slot.
 export async function enterForFree(session, key, { model, publicPredictions }, options) {
   const [{ wallet, dialog }, { slots, payee, releaseKey }] = [session, options];
   const project = await wallet.fetchProject(options.project);
@@ -29,12 +29,14 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   const entry = buildEntry(buildTicket(wallet, project, cid, salt));
   const warn = (text) => dialog.warn(text);
   const warnOf = (what) => (error) => warn(`${what}. ${explain(error)}`);
+  await refreshStatuses(relayers.filter((one) => one.isStale), project);
   const known = await findPicks(relayers, project);
   if (options.isPicked) requirePicks(relayers, project);
-  const picks = options.isPicked ? changePicks(known, entry.commitment, true, slots || RELAYED_SLOTS) : known;
+  const picks = options.isPicked && !slots ? changePicks(known, entry.commitment, true, RELAYED_SLOTS) : known;
   const code = slots ? await join(relayers, project, options.joinCode) : null;
   const board = relayers.find(({ offer }) => offer.has_leaderboard);
-  const rank = () => postPredictions(board, project, entry, publicPredictions).catch(warnOf("This entry is not on the public leaderboard"));
+  let scoringError;
+  const rank = () => postPredictions(board, project, entry, publicPredictions).catch((error) => void (scoringError = error));
   const isScoredLate = code && board && !board.isCurrent; // a relayer of 0.5.0 scores only accounts that have chosen
   let placement = isScoredLate ? undefined : await rank();
   const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn, picks, score: placement?.score, isInvited: slots > 0 });
@@ -43,14 +45,27 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
       throw new Error(`This entry is incomplete, and may not count. Submit it again. ${explain(error)}`);
     });
 
+  const takeSlot = async () => {
+    await storeBeforeChoice(relayers, leaver, slots, leave);
+    leaver.picks = await findPicks(relayers, project, leaver.picks);
+    if (options.isPicked) {
+      leaver.picks = changePicks(leaver.picks, entry.commitment, true, slots); // only now, or a failed upload would undo a pick
+      if (leaver.holders.size) await tellAll([...leaver.holders.keys()], (relayer) => sendPicks(relayer, project, leaver.picks));
+    }
+    const scores = placement && { [entry.commitment]: placement.score };
+    const [before, after] = await choose(relayers, project, [entry.commitment], { ...options, picks: leaver.picks, scores, code });
+    if (before.some((one) => !after.includes(one))) warn(REPLACES);
+    return after;
+  };
+
   let chosen;
   if (slots) {
-    const current = relayers.filter((one) => one.isCurrent); // the others take only an entry that is chosen
-    if (current.length) await leave(current, false);
-    const scores = placement && { [entry.commitment]: placement.score };
-    const [before, after] = await choose(relayers, project, [entry.commitment], { ...options, picks, scores, code });
-    if (before.some((one) => !after.includes(one))) warn(REPLACES);
-    chosen = after;
+    chosen = await takeSlot();
+    if (scoringError && !chosen.includes(entry.commitment) && (placement = await rank())) {
+      leaver.score = placement.score;
+      leaver.holders.clear(); // they get the entry again, with its score
+      chosen = await takeSlot();
+    }
   } else {
     await registerOpenly(relayers, project, entry, async (relayer) => {
       // Visitors may not wait for the chain, so one relayer gets the entry now, unless it would replace a registered one.
@@ -58,6 +73,8 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
     });
   }
   if (isScoredLate) placement = await rank();
+  const isUnscored = scoringError && !placement;
+  if (isUnscored) warnOf("This entry is not on the public leaderboard")(scoringError);
   const hasSlot = chosen?.includes(entry.commitment) ?? true;
   if (hasSlot) await leave(relayers);
 
@@ -71,7 +88,20 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   }
   await confirmPayee();
   if (placement) dialog.showPlace({ ...placement, ...(await board.fetchStatus(project).catch(() => ({}))).place });
-  return { counts: hasSlot && leaver.isKept, isProvisional };
+  const needsScore = isUnscored && !(entry.commitment in listScores(relayers)) && chosen?.some((one) => !leaver.picks.commitments.includes(one));
+  return { counts: hasSlot && leaver.isKept, isProvisional, needsScore };
+}
+
+// Relayers of 0.5.0 take only a chosen entry, so they stand in for one that fails only if no entry loses its slot.
+async function storeBeforeChoice(relayers, { project, entry }, slots, leave) {
+  const [{ wallet }, current] = [relayers[0], relayers.filter((one) => one.isCurrent)];
+  try {
+    if (current.length) await leave(current, false);
+    else if (relayers.length < wallet.relayerUrls.length) throw new Error("A relayer did not respond. Your earlier entries still count. Submit this one again later.");
+  } catch (error) {
+    const [chosen] = await project.market.holdout.read("choiceOf", project.id, wallet.account);
+    if (current.length === relayers.length || new Set([...chosen, entry.commitment]).size > slots) throw error;
+  }
 }
 
 // Pick an entry that a relayer has, or undo that. Return whether it counts afterwards.

@@ -2,7 +2,7 @@
 import { zeroAddress } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 
-import { findLatestSequence, haveAllResponded, listScores, refreshStatuses } from "./candidates.js";
+import { findLatestSequence, findPicks, haveAllResponded, listHeld, listScores, refreshStatuses } from "./candidates.js";
 import { shorten } from "./chain.js";
 import { selectCounting } from "./counting.js";
 import { WANTED_RELAYERS } from "./leaving.js";
@@ -36,7 +36,12 @@ export async function choose(relayers, project, added, { slots, countsBest, pick
   const fetchChoice = () => market.holdout.read("choiceOf", id, wallet.account);
   const [before, known] = await fetchChoice();
   await refreshStatuses(relayers, project);
-  const commitments = selectCounting([...before, ...added], { ...listScores(relayers), ...scores }, picks.commitments, slots, countsBest);
+  const [picked, allScores] = [(await findPicks(relayers, project, picks)).commitments, { ...listScores(relayers), ...scores }];
+  const commitments = selectCounting([...before, ...added], allScores, picked, slots, countsBest);
+  const dropsUnknown = before.some((one) => !(commitments.includes(one) || one in allScores || relayers.flatMap(listHeld).includes(one)));
+  if (dropsUnknown && !haveAllResponded(relayers) && !added.some((one) => picked.includes(one))) {
+    throw new Error("A relayer did not respond, so this entry could replace your best or picked one. Submit it again later, or tick “Pick this entry”.");
+  }
   // A choice from a closed tab must not arrive later, and undo what this one reports.
   const queued = findLatestSequence(relayers.map(({ status }) => status?.choice_sequence));
   if (commitments.every((one) => before.includes(one)) && queued <= known && haveAllResponded(relayers)) return [before, before];

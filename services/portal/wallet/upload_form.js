@@ -14,6 +14,7 @@ import { readBytes } from "./uploads.js";
 
 const MAX_FILE_MIB = 200; // a tab needs about ten times as much memory
 const REFRESH_MS = 5_000;
+const NOT_SCORED = "This entry does not count, because it could not be scored. Your earlier entries still count. Submit it again later, or pick it.";
 const NOT_COUNTED =
   "This entry does not count: your best public score or your picks come first, and those entries still count. To use this one instead, pick it.";
 
@@ -106,9 +107,9 @@ export class UploadForm {
     const { releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
     const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, note, joinCode: fields.joinCode };
-    const { counts, isProvisional } = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
+    const { counts, isProvisional, needsScore } = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
     if (payee) openStorage().setItem(`payee-${address}`, payee);
-    return counts ? ["good", describeResult(payee, address, isProvisional)] : ["warn", NOT_COUNTED];
+    return counts ? ["good", describeResult(payee, address, isProvisional)] : ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
   }
 
   #parsePayee(text, status) {

@@ -121,6 +121,15 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
         await visitor.tab.get_by_text("That entry does not count").wait_for()
         assert await find_counting() == 3
 
+        await visitor.tab.route("**/predictions*", lambda route: route.fulfill(status=403, json={}))
+        assert "because it could not be scored" in await scene.submit(predict(0.01).to_csv())
+        await visitor.tab.unroute("**/predictions*")
+        await visitor.tab.route("**/predictions*", lambda route: route.fulfill(status=403, json={}), times=1)
+        assert "Your entry counts" in await scene.submit(predict(0.01).to_csv())
+        await visitor.tab.get_by_label("Pick this entry").check()
+        assert "Your entry counts" in await scene.submit(predict(5).to_csv())
+        assert "This entry does not count" in await scene.submit(predict(0.01).to_csv())
+
 
 @pytest.mark.slow
 async def test_student_joins_with_a_code_and_goes_on_from_a_backup(

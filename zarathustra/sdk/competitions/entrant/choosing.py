@@ -125,7 +125,7 @@ class _Chooser:
         for ticket in self.tickets:
             if ticket.commitment in set(wanted) - set(current):
                 await self._registrar.scores.try_post(ticket)
-                await self._registrar.store(ticket, *await self._fetch_views())
+                await self._registrar.store(ticket, *await self._fetch_views(), wanted=wanted)
         await self._registrar.choose(wanted, views)
 
     async def _find(self, name: str) -> bytes:

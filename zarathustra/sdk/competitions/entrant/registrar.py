@@ -12,7 +12,7 @@ from zarathustra.core.competition import Choice, Phase
 from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import BlockNumber, ProjectId
+from zarathustra.core.types import BlockNumber, Micro, ProjectId
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.relaying.responses import LATER_CHOICE
@@ -28,7 +28,7 @@ from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of, sign_in, try_relayers
 from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
@@ -37,6 +37,14 @@ CHOICE_ATTEMPTS: Final = 4
 NOT_STORED: Final = (
     "This entry does not count, and your earlier ones still do. Run this again. To register it although no relayer has "
     "it, use --pay without --pay-to."
+)
+UNKNOWN_ENTRY: Final = (
+    "a relayer did not respond, so this entry could replace your best or picked one. Run this again, pick an entry "
+    "with `submission choose`, or use --pay without --pay-to"
+)
+NEEDS_WALLET: Final = (
+    "this entry would replace one that relayers claim for you. Add --pay-to WALLET to leave it with them too, or --pay "
+    "to claim with it yourself"
 )
 SIGNED_CHOICE: Final = (
     "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
@@ -58,6 +66,7 @@ class Registrar:
     ) -> None:
         self.scores = PublicScores(client, folder, project_id)
         self.stored = set[Ticket]()  # ahead of their choice
+        self.unscored = set[Ticket]()  # and therefore without a slot
         self._needs_holder = needs_holder
         self._client = client
         self._reader = client.reader
@@ -111,10 +120,20 @@ class Registrar:
                 with suppress(ZarathustraError):  # it needs the signature only after a reorg
                     await request(await sign_in(client, relayer))
 
-    async def store(self, ticket: Ticket, views: Sequence[RelayerView], errors: Sequence[ZarathustraError]) -> None:
-        """Leave an entry with relayers before it is chosen. Those of 0.5.0 take it only afterwards."""
+    async def store(
+        self,
+        ticket: Ticket,
+        views: Sequence[RelayerView],
+        errors: Sequence[ZarathustraError],
+        wanted: Sequence[bytes] = (),
+    ) -> None:
+        """Leave an entry with relayers before it is chosen, together with any other `wanted` ones.
+
+        Relayers of 0.5.0 take it only afterwards, so they stand in for one that fails only if no entry loses its slot.
+        """
         choice, current = self._file.load(), [view for view in views if view.is_current]
-        if not choice.is_left(ticket) or (views and not current):
+        are_all_older = bool(views) and not current and not any(isinstance(one, Retry) for one in errors)
+        if not choice.is_left(ticket) or are_all_older:
             return
         entries = await fetch_entries(self._reader, self._project_id, self._client.address, [ticket])
         leaver = Leaver(
@@ -124,17 +143,25 @@ class Registrar:
             await leaver.leave_with(current, errors, ticket)
             self.stored.add(ticket)
         except ZarathustraError as error:
-            if self._needs_holder:
+            has_room = len({*entries.chosen, *wanted, ticket.commitment}) <= entries.competition.slots
+            if self._needs_holder and not (has_room and len(current) < len(views)):
                 error.add_note(NOT_STORED)
                 raise
 
     def select(self, ordered: Sequence[bytes], views: Sequence[RelayerView], slots: int) -> tuple[bytes, ...]:
         """Apply the competition's rule to some commitments, of which the last is the latest."""
-        choice = self._file.load()
-        scores = list_scores(choice, list_tickets(self._client, self._folder, self._project_id), views)
+        choice, scores = self._file.load(), self._list_scores(views)
         candidates = {one: Candidate(one, number, scores.get(one)) for number, one in enumerate(ordered)}
         picks = find_picks(choice, views).commitments
         return select_counting(candidates.values(), picks, slots=slots, counts_best=choice.counts_best)
+
+    def _list_scores(self, views: Sequence[RelayerView]) -> dict[bytes, Micro]:
+        return list_scores(self._file.load(), list_tickets(self._client, self._folder, self._project_id), views)
+
+    async def _refresh(self, earlier: Sequence[RelayerView]) -> tuple[list[RelayerView], list[ZarathustraError]]:
+        """As `fetch_views`, but a relayer that fails keeps its earlier view, with the picks and scores."""
+        views, errors = await fetch_views(self._reader, self._project_id, self._client.address)
+        return list({view.url: view for view in (*earlier, *views)}.values()), errors
 
     async def _take_slot(self, ticket: Ticket, slots: int) -> None:
         """Score an entry, store it, and only then sign a choice, so that an interruption leaves the earlier entries."""
@@ -142,21 +169,21 @@ class Registrar:
         self._file.update(pending=own)
         await show_join_code(self._client, self._project_id, self._file.load().join_code)
         await self.scores.try_post(ticket)
-        await self.store(ticket, *await fetch_views(self._reader, *place))
+        views, errors = await fetch_views(self._reader, *place)
+        await self.store(ticket, views, errors)
         start = await self._reader.tasks.fetch_block_number()
         current = await self._reader.holdout.fetch_choice(*place)
-        before, (views, errors) = current.commitments, await fetch_views(self._reader, *place)
+        before, (views, errors) = current.commitments, await self._refresh(views)
         after = self.select((*before, own), views, slots)
         # A choice from an interrupted command must not arrive later, and undo what this one reports.
         may_be_queued = errors or any(view.status.choice_sequence > current.sequence for view in views)
         if set(after) != set(before) or may_be_queued:
-            after = await self._choose_with_teammates(own, before, views, slots, start)
+            after = await self._choose_with_teammates(ticket, before, views, slots, start)
         if own not in after:
-            has_picks = set(after) & set(find_picks(self._file.load(), views).commitments)
-            why = PICKED_OTHERS if has_picks else "another of your entries has the best public score"
-            self._notify(
-                build_uncounted_warning(why if set(after) == set(before) else "another machine has submitted too")
-            )
+            if (why := await self._explain_no_slot(ticket, set(before), set(after), views)) is None:
+                await self._take_slot(ticket, slots)
+                return
+            self._notify(build_uncounted_warning(why))
         self._file.update(pending=None)
         cids = {
             one.commitment: one.parameters_cid for one in list_tickets(self._client, self._folder, self._project_id)
@@ -165,16 +192,52 @@ class Registrar:
             text = f"{cids.get(one, 'an entry from another machine')}, which no longer counts"
             self._notify(Notice("replaces", text, {"replaced": [cids[one]] if one in cids else []}))
 
+    async def _explain_no_slot(
+        self, ticket: Ticket, before: set[bytes], after: set[bytes], views: Sequence[RelayerView]
+    ) -> str | None:
+        """Return why an entry got no slot, or None if it lacked a public score and a last attempt gets one."""
+        if after != before:
+            return "another machine has submitted too"
+        if after <= set(find_picks(self._file.load(), views).commitments):
+            return PICKED_OTHERS
+        if ticket.commitment in self._list_scores(views):
+            return "another of your entries has the best public score"
+        try:
+            await self.scores.post(ticket)
+        except ZarathustraError as error:
+            self.unscored.add(ticket)
+            return f"it could not be scored: {error.message}. Until you submit it again, your earlier ones count"
+        is_scored = self._file.load().get_candidate(ticket).public_score is not None
+        return None if is_scored else "a private entry has no public score, and your best scored one comes first"
+
+    async def _require_replaceable(
+        self, ticket: Ticket, current: set[bytes], wanted: set[bytes], views: Sequence[RelayerView]
+    ) -> None:
+        """Raise if an entry would replace one that may be better, or a stored one without being stored itself."""
+        choice, held = self._file.load(), {one for view in views for one in view.held}
+        if not self._needs_holder or ticket.commitment in find_picks(choice, views).commitments:
+            return
+        local = {one.commitment for one in list_tickets(self._client, self._folder, self._project_id)}
+        dropped, is_added = current - wanted, ticket.commitment in wanted - current
+        unknown = dropped - held - local - set(self._list_scores(views))
+        if unknown and len(views) < len(list_relayers(self._reader.network)):
+            raise Retry(Reason.RELAYER_FAILED, UNKNOWN_ENTRY)
+        loses_holder = is_added and dropped & held and not (choice.is_left(ticket) or choice.payee)
+        if loses_holder and (await self._reader.market.fetch_stored_project(self._project_id)).max_reward:
+            raise Invalid(Reason.BAD_ARGUMENT, NEEDS_WALLET)
+
     async def _choose_with_teammates(
-        self, own: bytes, before: Sequence[bytes], views: Sequence[RelayerView], slots: int, start: BlockNumber
+        self, ticket: Ticket, before: Sequence[bytes], views: Sequence[RelayerView], slots: int, start: BlockNumber
     ) -> tuple[bytes, ...]:
-        """Sign a choice that considers the entry `own`, and return the entries that count.
+        """Sign a choice that considers a new entry, and return the entries that count.
 
         A choice replaces the whole set, so two machines that choose at once drop each other's entries. Each therefore
         merges the registrations since block `start`. They agree on the result, because the chain orders those.
         """
+        own, current = ticket.commitment, tuple(before)
         wanted = self.select((*before, own), views, slots)
         for attempts_left in reversed(range(CHOICE_ATTEMPTS)):
+            await self._require_replaceable(ticket, set(current), set(wanted), views)
             try:
                 await self.choose(wanted, views)
             except Invalid as error:
@@ -185,7 +248,7 @@ class Registrar:
             logged = await self._find_registrations(start)
             latest = (*logged, *(one for one in (*current, own) if one not in (*before, *logged)))
             if set(latest) - {*before, own}:
-                views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
+                views, _errors = await self._refresh(views)
             if set(wanted := self.select((*before, *latest), views, slots)) == set(current):
                 return current
         raise Retry(Reason.UNAVAILABLE, "another machine keeps changing this account's entries: submit again")

@@ -28,7 +28,7 @@ from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
-from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
+from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec
@@ -182,6 +182,8 @@ def _collect_facts(facts: dict[str, object], notify: Notify, notice: Notice) -> 
 async def _score(
     reader: Reader, registrar: Registrar, ticket: Ticket, notify: Notify
 ) -> tuple[Placement | None, bytes]:
+    if ticket in registrar.unscored:  # a score would come too late for the choice
+        return None, ZERO32
     placement, file_hash = None, ZERO32
     with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
         placement, file_hash = await registrar.scores.post(ticket)
@@ -254,7 +256,10 @@ async def _save_options(
         is_served and not options.is_private,
         (await reader.market.fetch_stored_project(project_id)).max_reward > 0,
     )
-    is_encrypted = (known.payee is not None if has_prize else is_ranked) and await _can_encrypt(client, project_id)
+    has_wallet = known.payee is not None
+    if competition.slots and has_prize and is_served and not has_wallet and options.is_free is not False:
+        has_wallet = await _has_left_elsewhere(client, project_id)
+    is_encrypted = (has_wallet if has_prize else is_ranked) and await _can_encrypt(client, project_id)
     file.update(
         is_free=is_free,
         is_ranked=known.is_ranked or is_ranked,
@@ -266,6 +271,15 @@ async def _save_options(
         file.save_submission(cid)
         if is_encrypted or competition.slots:
             await save_rule(reader, file, project_id)
+
+
+async def _has_left_elsewhere(client: Client, project_id: ProjectId) -> bool:
+    """Return whether the relayers that would get an entry all have the account's wallet and an earlier entry.
+
+    The owner's relayer could read the entry, so its word never replaces the entrant's consent.
+    """
+    views, errors = await fetch_views(client.reader, project_id, client.address)
+    return not errors and all(view.held and view.pays(None) and not view.is_owner for view in views[:WANTED_RELAYERS])
 
 
 def _remove(cids: tuple[Cid, ...], cid: Cid) -> tuple[Cid, ...]:

@@ -1,0 +1,104 @@
+"""Tests that an outage or a second machine does not cost an invited account its best entry."""
+
+import json
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from functools import partial
+from itertools import count
+
+import pytest
+import pytest_asyncio
+
+from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS, prepare_contest
+from tests.kit.chain.market import ACCOUNTS, OWNER
+from tests.kit.entrants import Entrants
+from tests.kit.relayed_world import PAY_TO
+from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, add_release_key, run_relayer
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.competitions.entrant import public_scores, registrar, registration
+from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView
+from zarathustra.sdk.competitions.host.invitations import invite
+from zarathustra.signing.ecdsa import sign_digest
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+OUTAGE = Retry(Reason.RELAYER_FAILED, "bad gateway")
+
+
+@pytest_asyncio.fixture
+async def machine(market, tmp_path, monkeypatch) -> AsyncIterator[Entrants]:
+    """A new machine of an account whose only slot has GOOD, which a relayer holds."""
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    monkeypatch.setattr(registrar, "POLL_SECONDS", 0.05)
+    metadata = json.dumps(json.loads(BOARD_ARTEFACTS.metadata) | {"countsBest": True}).encode()
+    async with prepare_contest(market, tmp_path) as prepared:
+        draft = add_release_key(replace(prepared, artefacts=replace(BOARD_ARTEFACTS, metadata=metadata)))
+        contest = await draft.publish(replace(PRIZE_TERMS, invited_entries=1))
+        [invitation] = await invite(replace(contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 1)
+        async with run_relayer(contest) as relayer:
+            await relayer.client.put_labels(1, LABELS)
+            old, new = (Entrants(replace(contest, folder=tmp_path / name), [relayer.url], [relayer]) for name in "ab")
+            await old.enter(0, GOOD, join_code=invitation.code, **PAY_TO)
+            yield new
+
+
+async def gets_slot(machine: Entrants, model: bytes, **options) -> bool:
+    entry = await machine.enter(0, model, **options)
+    choice = await machine.contest.reader.holdout.fetch_choice(1, entry.ticket.contributor)
+    assert entry.counts == (entry.ticket.commitment in choice.commitments)
+    return entry.counts
+
+
+def lose_views(monkeypatch, module, *, after: int = 0) -> None:
+    async def fetch_views(*arguments):
+        return await original(*arguments) if next(calls) < after else ([], [OUTAGE])
+
+    original, calls = module.fetch_views, count()
+    monkeypatch.setattr(module, "fetch_views", fetch_views)
+
+
+async def test_missing_status_does_not_replace_the_best_entry(machine, monkeypatch):
+    lose_views(monkeypatch, registrar, after=1)
+    assert not await gets_slot(machine, BAD)
+    lose_views(monkeypatch, registration)
+    with pytest.raises(Retry, match="could replace your best or picked one"):
+        await machine.enter(0, BEST)
+    assert await gets_slot(machine, BEST, is_free=False)
+
+
+async def test_missing_score_is_reported_and_a_late_one_counts(machine, monkeypatch):
+    async def post_predictions(*arguments, **options):
+        if next(calls) < 3:
+            raise OUTAGE
+        return await original(*arguments, **options)
+
+    original, calls = public_scores.post_predictions, count()
+    monkeypatch.setattr(public_scores, "post_predictions", post_predictions)
+    assert not await gets_slot(machine, BEST, is_private=True, **PAY_TO)
+    assert "a private entry has no public score" in machine.warnings
+    assert not await gets_slot(machine, BEST, **PAY_TO)
+    assert "could not be scored: bad gateway" in machine.warnings
+    assert await gets_slot(machine, BEST, **PAY_TO)
+    assert (next(calls), "has the best public score" in machine.warnings) == (4, False)
+
+
+async def test_machine_without_the_wallet_leaves_its_entry_or_is_refused(machine, monkeypatch):
+    with monkeypatch.context() as patch:
+        lose_views(patch, registration)
+        with pytest.raises(Invalid, match="Add --pay-to"):
+            await machine.enter(0, BEST)
+    assert await gets_slot(machine, BEST)
+    assert (await machine.resume(0)).is_held
+
+
+async def test_older_relayer_stands_in_only_if_no_entry_loses_its_slot(machine, monkeypatch):
+    async def fetch_views(*arguments):
+        return (await original(*arguments))[0], [OUTAGE]
+
+    original = registrar.fetch_views
+    monkeypatch.setattr(registrar, "fetch_views", fetch_views)
+    monkeypatch.setattr(RelayerView, "is_current", False)
+    assert await gets_slot(machine, GOOD, **PAY_TO)
+    with pytest.raises(Retry, match="bad gateway"):
+        await machine.enter(0, BEST, **PAY_TO)

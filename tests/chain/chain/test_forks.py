@@ -90,7 +90,7 @@ async def market(fork, release, tmp_path, monkeypatch):
 
 
 @asynccontextmanager
-async def covered_by(market, *uses, sender=None, share=1):
+async def covered_by(market, *uses, sender=None):
     """Assert that the successful transactions in the context stay within their allowances, and not far below."""
     rpc, first = market.rpc, (await fetch_head(market.rpc)).number + 1
     yield
@@ -99,7 +99,7 @@ async def covered_by(market, *uses, sender=None, share=1):
         for receipt in await rpc.call("eth_getBlockReceipts", hex(block)):
             if receipt["status"] == "0x1" and (sender is None or receipt["from"] == "0x" + sender.hex()):
                 used += int(receipt["gasUsed"], 16)
-    allowed = (await fetch_gas_schedule(rpc)).compute_gas(*uses) * share
+    allowed = (await fetch_gas_schedule(rpc)).compute_gas(*uses)
     assert allowed / 5 < used <= allowed
 
 
@@ -166,7 +166,7 @@ async def test_best_free_entry_is_paid_to_a_new_wallet(market, currency, tmp_pat
         await entrants[1].account.set_payee(1, WALLET, 1)
         await release_with_real_check(contest)
         await market.rpc.mine_to(CLAIMING - 1)
-        async with covered_by(market, gas.RELAYER_DUTIES, sender=RELAYER, share=0.5):
+        async with covered_by(market, gas.RELAYER_DUTIES, sender=RELAYER):
             await running.work()
             await finish(running, contest)
     paid = await (

@@ -93,7 +93,9 @@ async def test_encrypted_model_reaches_a_relayer_and_is_not_sent_twice(contest: 
     async with run_relayer(contest) as running, serve_nginx(running.url) as proxy, link.lead_to(proxy) as url:
         [entrant] = await register_all(replace(running, client=replace(running.client, url=url)), contest, [MODEL])
         entry, sent = await entrant.leave_encrypted(), link.sent
-        assert (await entrant.leave_encrypted(), link.cuts) == (entry, [])
+        again = await entrant.leave_encrypted()
+        assert again.sequence > entry.sequence
+        assert (replace(again, sequence=entry.sequence), link.cuts) == (entry, [])
         assert link.sent - sent < CHUNK_BYTES
 
 

@@ -280,8 +280,8 @@ async def validate_unpaid(
     project must be finished even if the account is now empty or the deadline has passed.
     """
     await validate_competition(reader, project.artefacts, project.terms)
-    await validate_unused(reader, project.test_set)
     await validate_deposit(reader, project.terms)
+    await validate_unused(reader, project.test_set)
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
         await score_baseline(project, await fetch_block_seconds(reader.rpc))

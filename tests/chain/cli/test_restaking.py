@@ -117,7 +117,9 @@ def test_restaking_registers_once_when_nothing_blocks_it(folder: Folder) -> None
     manager, strategies = eigenlayer.allocation_manager.functions, [eigenlayer.strategy.address]
     unused = folder.deploy(f'admin = "{ADMIN}"', "activation_delay = 20")["eigenlayer"]["adapter"]
     folder.run("admin", "set-stake-source", "0x" + "00" * 20, by=0)  # the first adapter now acts as another AVS
-    used = folder.run("admin", "deploy-adapter", folder.path / "parameters.toml", by=0)["adapter"]
+    parameters = folder.path / "parameters.toml"
+    parameters.write_text(parameters.read_text().replace("avs.json", "other.json"))  # or the first would be reused
+    used = folder.run("admin", "deploy-adapter", parameters, by=0)["adapter"]
     other, adapter = ((eigenlayer.w3.to_checksum_address(one), 0) for one in (unused, used))
 
     def refuse(number: int, percent: int) -> str:

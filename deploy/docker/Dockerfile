@@ -6,6 +6,9 @@
 # A release pins the base by digest: --build-arg BASE=docker.io/library/python@sha256:…
 ARG BASE=docker.io/library/python:3.11-slim-bookworm
 
+# The chain of a private network. The program is statically linked.
+FROM docker.io/ethereum/client-go:v1.17.11 AS geth
+
 FROM ${BASE} AS packages
 ENV PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1
 RUN python3 -m venv /opt/venv
@@ -65,6 +68,7 @@ COPY --from=own /own /opt/venv/lib/python3.11/site-packages
 CMD ["services.evaluator"]
 
 FROM common AS runtime
+COPY --from=geth /usr/local/bin/geth /usr/local/bin/geth
 COPY --from=packages /opt/venv /opt/venv
 COPY --from=own /own /opt/venv/lib/python3.11/site-packages
 CMD ["zarathustra.cli", "--help"]

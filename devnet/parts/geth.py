@@ -17,11 +17,12 @@ import shutil
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID
 from devnet.parts.chain import HOST, ChainError, DevelopmentChain
 from devnet.running.children import LOG_TAIL_BYTES
+from services.chain.genesis import build_genesis
 from zarathustra.chain.calls import LATEST
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_quantity
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
@@ -38,9 +39,7 @@ INSTALL_HINT: Final = (
     f"go install github.com/ethereum/go-ethereum/cmd/geth@v{VERSION} installs it; "
     f"then put it on the PATH or name it in {BINARY_VARIABLE}"
 )
-FORKS: Final = frozenset({"shanghaiTime", "cancunTime", "pragueTime", "osakaTime"})  # always active
 SUPPLY: Final = Wei(10**30)  # the faucet's balance
-GAS_LIMIT: Final = 60_000_000
 
 START_DEADLINE_S: Final = 30.0  # usually 0.3
 COMMAND_DEADLINE_S: Final = 30.0  # usually 0.5
@@ -149,7 +148,7 @@ class Geth(DevelopmentChain):
         self.log_file.write_bytes(b"")
         shutil.rmtree(self._data_dir, ignore_errors=True)
         dumped = json.loads(_run_geth(binary, "--dev", "dumpgenesis"))
-        genesis = build_genesis(dumped, chain_id=self.chain_id, faucet=compute_address(self._faucet))
+        genesis = build_genesis(dumped, chain_id=self.chain_id, funded=[compute_address(self._faucet)], supply=SUPPLY)
         if self._amsterdam_time is not None:
             genesis["config"]["amsterdamTime"] = self._amsterdam_time
         if self._genesis_time_s:
@@ -167,18 +166,6 @@ class Geth(DevelopmentChain):
                 await asyncio.sleep(block_time_s)
                 with contextlib.suppress(Retry, TimeoutError):  # geth is busy or frozen, which its clients will notice
                     await self.mine(rpc)
-
-
-def build_genesis(dumped: Mapping[str, Any], *, chain_id: int, faucet: Address) -> dict[str, Any]:
-    """Return geth's development genesis with our chain id, faucet account and gas limit, and the forks in FORKS."""
-    config = {name: value for name, value in dumped["config"].items() if not name.endswith("Time") or name in FORKS}
-    blobs = config["blobSchedule"]
-    return {
-        **dumped,
-        "config": {**config, "chainId": chain_id, "blobSchedule": {"osaka": blobs["prague"], **blobs}},
-        "gasLimit": format_quantity(GAS_LIMIT),
-        "alloc": {**dumped["alloc"], faucet.hex(): {"balance": format_quantity(SUPPLY)}},
-    }
 
 
 def _run_geth(binary: Path, *arguments: str) -> str:

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any, get_type_hints
 
 from services.aggregator.settings import Settings as AggregatorSettings
+from services.chain.settings import Settings as ChainSettings
 from services.evaluator.settings import Settings as EvaluatorSettings
 from services.gateway.settings import Settings as GatewaySettings
 from services.indexer.settings import Settings as IndexerSettings
@@ -34,6 +35,7 @@ SERVICES: Mapping[str, Any] = {
     "portal": PortalSettings,
     "gateway": GatewaySettings,
     "relayer": RelayerSettings,
+    "chain": ChainSettings,
 }
 
 # The name on the page of each type that `zarathustra.runtime.settings` can parse.

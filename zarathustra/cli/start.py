@@ -20,6 +20,7 @@ _PACKAGE: Final = Path(__file__).resolve().parents[1]
 FOLDER: Final = _PACKAGE / "network" if (_PACKAGE / "network").is_dir() else _PACKAGE.parent
 SERVICES: Final = (
     "aggregator",
+    "chain",
     "dropbox",
     "evaluator",
     "gateway",
@@ -40,8 +41,8 @@ SERVICES: Final = (
 def run(service: str, arguments: Sequence[str]) -> None:
     """Run one of an operator's services. Its settings come from environment variables.
 
-    SERVICE is aggregator, evaluator, gateway, indexer, notifier, performer, portal, signer, store or validator.
-    dropbox is the gateway's former name. portal.rebuild makes the portal rebuild its database.
+    SERVICE is aggregator, chain, evaluator, gateway, indexer, notifier, performer, portal, relayer, signer, store or
+    validator. dropbox is the gateway's former name. portal.rebuild makes the portal rebuild its database.
     """
     if sys.platform == "win32":
         raise Invalid(Reason.BAD_SETTING, "the services do not run on Windows; use Linux")

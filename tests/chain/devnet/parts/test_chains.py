@@ -11,8 +11,9 @@ from devnet.bootstrap import ETHER, deploy_contracts, in_a_hurry, offer_tokens
 from devnet.keys import create_administrator_key
 from devnet.parts.chain import DevelopmentChain
 from devnet.parts.chains import CHAINS, build_chain
-from devnet.parts.geth import BINARY_VARIABLE, GethError, build_genesis, find_geth
+from devnet.parts.geth import BINARY_VARIABLE, GethError, find_geth
 from devnet.token import MIN_FEE, USDC_MIN_FEE
+from services.chain.genesis import build_genesis
 from tests.kit.chain.geth import skip_without_geth
 from tests.kit.chain.market import DEV_KEYS, deploy_market
 from tests.kit.sizes import slow_except
@@ -130,7 +131,7 @@ def test_genesis_omits_draft_forks() -> None:
         "config": {"osakaTime": 0, "draftTime": 0, "londonBlock": 0, "blobSchedule": {"prague": {"max": 9}}},
         "alloc": {"01": {"balance": "0x1"}},
     }
-    genesis = build_genesis(dumped, chain_id=7, faucet=ACCOUNT)
+    genesis = build_genesis(dumped, chain_id=7, funded=[ACCOUNT])
     assert genesis["config"].keys() == {"osakaTime", "londonBlock", "chainId", "blobSchedule"}
     assert genesis["config"]["blobSchedule"] == {"prague": {"max": 9}, "osaka": {"max": 9}}
     assert genesis["alloc"].keys() == {"01", ACCOUNT.hex()}

@@ -1,0 +1,66 @@
+"""The chain's JSON-RPC endpoint, which passes filtered requests on to geth."""
+
+import asyncio
+from contextlib import AsyncExitStack
+from http import HTTPStatus
+from typing import Final
+
+from aiohttp import web
+
+from services.chain.geth import GethRpc
+from services.chain.requests import filter_request
+from services.chain.settings import Settings
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.runtime.web.body import find_status, read_within
+
+MAX_BODY_BYTES: Final = 512 * 1024  # geth accepts transactions of 128 KiB, and they arrive in hexadecimal
+REQUEST_SECONDS: Final = 30.0
+VISITOR_SLOTS: Final = 4  # concurrent requests in geth, so that visitors cannot starve the network's own services
+MAX_WAITING: Final = 256  # requests from one address
+INVALID_REQUEST: Final = -32_600
+# Any page may call the chain, because a request has no authority besides the signatures in it.
+CORS: Final = {"Access-Control-Allow-Origin": "*", "Access-Control-Allow-Headers": "Content-Type"}
+
+
+class RpcHandler:
+    """Serves JSON-RPC. Requests that came through the reverse proxy are rate-limited by their IP address."""
+
+    def __init__(self, geth: GethRpc, settings: Settings) -> None:
+        self._geth = geth
+        self._header = settings.client_address_header
+        self._calls = RateLimiter(settings.calls_per_minute)
+        self._waiting = ConcurrencyLimiter(MAX_WAITING)
+        self._slots = asyncio.Semaphore(VISITOR_SLOTS)
+
+    def build_routes(self) -> list[web.RouteDef]:
+        return [web.post("/", self._on_request), web.options("/", _on_preflight)]
+
+    async def _on_request(self, request: web.Request) -> web.Response:
+        try:
+            async with asyncio.timeout(REQUEST_SECONDS):
+                return web.Response(body=await self._forward(request), content_type="application/json", headers=CORS)
+        except Invalid as error:
+            return _build_error(find_status(error), error.message)
+        except (Retry, TimeoutError):
+            return _build_error(HTTPStatus.SERVICE_UNAVAILABLE, "the node is busy or restarting")
+
+    async def _forward(self, request: web.Request) -> bytes:
+        visitor = name_client(request, self._header) if self._header in request.headers else None
+        async with AsyncExitStack() as stack:
+            if visitor:
+                stack.enter_context(self._waiting.hold(visitor))
+            calls = filter_request(await read_within(REQUEST_SECONDS, request.read))
+            if visitor:
+                self._calls.take(visitor, len(calls) if isinstance(calls, list) else 1)
+                await stack.enter_async_context(self._slots)
+            return await self._geth.exchange(calls)
+
+
+async def _on_preflight(_request: web.Request) -> web.Response:
+    return web.Response(status=HTTPStatus.NO_CONTENT, headers=CORS)
+
+
+def _build_error(status: int, message: str) -> web.Response:
+    error = {"jsonrpc": "2.0", "id": None, "error": {"code": INVALID_REQUEST, "message": message}}
+    return web.json_response(error, status=status, headers=CORS)

@@ -16,11 +16,13 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics, create_topics, fetch_layout, fetch_missing_topics
 from zarathustra.bus.topics import Profile, group_name, group_topics
 from zarathustra.core.errors import Retry
+from zarathustra.core.gas_costs import CERTIFICATE
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import OperatorId, Topic
+from zarathustra.core.types import Address, OperatorId, Topic
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.status.gas import watch_gas
 from zarathustra.operator.status.membership import log_membership
 from zarathustra.operator.wiring import OperatorChain, build_task_sender, follow_chain, load_operator_key, open_chain
 from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
@@ -76,6 +78,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 "clock": lambda: follow_chain(chain, runtime),
                 "fold": lambda: fold.run(chain.clock, runtime.stop),
                 "poster": post,
+                "gas": lambda: watch_gas(chain, runtime, "signing", Address(signer.operator_id), CERTIFICATE),
                 "readiness": lambda: watch_recovery(fold, runtime),
                 "liveness": lambda: watch_progress(fold, runtime),
                 "changelog": lambda: watch_changelog(settings.bus_access, signer.operator_id, runtime.stop),

@@ -36,6 +36,7 @@ from zarathustra.scoring.pool import GetPriority, ScorerPool
 from zarathustra.scoring.provenance import describe_platform
 from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, Scorer
 from zarathustra.system.http_client import HttpClient, Timeouts
+from zarathustra.telemetry.child_processes import measure_descendants
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 START_RETRY_SECONDS = 10.0
@@ -60,6 +61,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         queue = EvaluationQueue(evaluate, max_waiting=settings.max_waiting, workers=settings.workers)
         pending = runtime.metrics.gauge("pending_requests", "Running and waiting requests.")
         pending.set_function(lambda: queue.pending)
+        export_worker_usage(runtime)
         routes = [
             web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
             web.get("/engines", build_engines_handler(engines)),
@@ -75,6 +77,14 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 path, build_app(runtime.health, runtime.metrics, routes), runtime.stop
             )
         await serve(runtime, settings.http_listen, jobs, routes)
+
+
+def export_worker_usage(runtime: Runtime) -> None:
+    """Export the CPU time and memory of the sandboxed workers, which do nearly all of the service's work."""
+    seconds = runtime.metrics.gauge("worker_cpu_seconds", "Total CPU time of the sandboxed workers.")
+    seconds.set_function(lambda: measure_descendants().cpu_seconds)
+    memory = runtime.metrics.gauge("worker_memory_bytes", "Resident memory of the sandboxed workers.")
+    memory.set_function(lambda: measure_descendants().resident_bytes)
 
 
 def list_engines(*, has_gpu: bool, takes_large: bool = False) -> list[str]:

@@ -18,15 +18,19 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.sealing import SealReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.fees import parse_floors
+from zarathustra.core.gas_costs import KEEPER_CALL
 from zarathustra.core.types import Topic
 from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.operator.service import Parts, Role, build_task_jobs, build_task_loop, run_role
+from zarathustra.operator.status.gas import watch_gas
 from zarathustra.operator.wiring import build_task_sender, load_operator_key
 from zarathustra.runtime.consumer_loop.routes import Route, Routes, no_lane
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.records import project_key
 from zarathustra.runtime.web.web_api import serve_web_api
+from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
 from zarathustra.signing.signer import EcdsaSigner
 
@@ -47,7 +51,6 @@ def open_signer(settings: Settings, domain: Domain) -> Iterator[EcdsaSigner]:
 
 def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner) -> dict[str, Job]:
     """Build the service's background jobs from the open chain, Kafka and IPFS clients in `parts`."""
-    keeper = build_keeper(settings, runtime, parts, signer)
     may_lack_exact = not parts.chain.deployment.release.has_exact_operators
     fees = FeeWatch(
         lambda project, token: fetch_gas_quote(parts.chain.rpc, parts.chain.deployment.get_market(project), token),
@@ -83,7 +86,10 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
     jobs["sweep"] = lambda: performer.sweep(runtime.stop, every_seconds=settings.sweep_seconds)
     jobs["fee-watch"] = lambda: fees.run(runtime.stop, every_seconds=settings.sweep_seconds)
     jobs["pins"] = lambda: release_pins(parts.writer, parts.chain.clock, parts.chain.deployment.chain_id, runtime.stop)
-    if keeper is not None:
+    if settings.keeper_key_file is not None and settings.keeper_key_password is not None:
+        key = load_ecdsa_keystore(settings.keeper_key_file, settings.keeper_key_password.reveal())
+        keeper = build_keeper(settings, runtime, parts, signer, key)
+        jobs["gas"] = partial(watch_gas, parts.chain, runtime, "keeper", compute_address(key), KEEPER_CALL)
         jobs["keeper"] = lambda: parts.bus.candidate.run(
             "keeper", lambda _term, over: keeper.run(over, sweep_blocks=settings.keeper_sweep_blocks)
         )
@@ -92,12 +98,11 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
     return jobs
 
 
-def build_keeper(settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner) -> Keeper | None:
-    """Build the keeper, which sends maintenance transactions, or return None if it has no key configured."""
-    if settings.keeper_key_file is None or settings.keeper_key_password is None:
-        return None
+def build_keeper(
+    settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner, key: EcdsaSecretKey
+) -> Keeper:
+    """Build the keeper, which sends maintenance transactions with `key`."""
     chain = parts.chain
-    key = load_ecdsa_keystore(settings.keeper_key_file, settings.keeper_key_password.reveal())
     sender = build_task_sender(chain, key, parts.bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds)
     ports = KeeperPorts(
         reader=chain.reader,

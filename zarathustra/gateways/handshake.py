@@ -26,12 +26,14 @@ class Handshake:
 
     domain: Domain
     operators: frozenset[OperatorId]
+    is_ready: bool = True  # only for status pages: a gateway that is not ready still serves what it has
 
     def to_json(self) -> dict[str, object]:
         return {
             "chainId": self.domain.chain_id,
             "attestationCenter": f"0x{self.domain.verifying_contract.hex()}",
             "operators": [f"0x{operator.hex()}" for operator in sorted(self.operators)],
+            **({} if self.is_ready else {"ready": False}),
         }
 
 
@@ -43,7 +45,8 @@ def parse_handshake(body: bytes) -> Handshake:
         raise Invalid(Reason.BAD_JSON, "chainId is not an integer")
     operators = expect_list(document.get("operators"), "operators", low=0, high=LISTED_SETS * MAX_OPERATORS)
     domain = Domain(chain_id, _parse_address(document.get("attestationCenter")))
-    return Handshake(domain, frozenset(OperatorId(_parse_address(operator)) for operator in operators))
+    named = frozenset(OperatorId(_parse_address(operator)) for operator in operators)
+    return Handshake(domain, named, is_ready=document.get("ready") is not False)
 
 
 def confirm_peer(peer: Peer, handshake: Handshake, domain: Domain) -> Peer:

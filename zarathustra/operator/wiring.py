@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from zarathustra.bus.lease import Lease
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.nodes.gathering import BatchingRpc
@@ -81,7 +82,7 @@ def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployme
     """Build an `OperatorChain` on an open RPC client."""
     rpc = BatchingRpc(rpc)
     reader = ChainTaskReader(rpc, deployment)
-    watch = HeadWatch(reader.fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
+    watch = HeadWatch(HeadAge(rpc, runtime).fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
     check = partial(fetch_has_events, rpc, deployment) if settings.watches_events else None
     clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds, fetch_has_events=check)
     runtime.metrics.gauge("head_block", "Latest block number on the operator's RPC node").set_function(
@@ -100,6 +101,24 @@ async def follow_chain(chain: OperatorChain, runtime: Runtime) -> None:
     """Poll the chain head until the service stops. The service is ready only while new blocks keep arriving."""
     runtime.health.wait_for(CHAIN, Reason.RPC_UNREACHABLE.code)
     await chain.clock.run(runtime.stop)
+
+
+class HeadAge:
+    """Exports the age of the polled head. A node that is late still delivers new blocks, so only their age shows it."""
+
+    def __init__(self, rpc: Rpc, runtime: Runtime) -> None:
+        self._rpc = rpc
+        self._now_ms = runtime.now_ms
+        self._timestamp_s = runtime.now_ms() // 1000
+        self._age = runtime.metrics.gauge("head_age_seconds", "Age of the latest known block at the last poll")
+
+    async def fetch_block_number(self) -> BlockNumber:
+        try:
+            head = await fetch_head(self._rpc)
+            self._timestamp_s = head.timestamp_s
+            return head.number
+        finally:
+            self._age.set(max(0, self._now_ms() // 1000 - self._timestamp_s))
 
 
 class HeadWatch:

@@ -26,6 +26,7 @@ class Health:
         self._conditions: dict[str, str | None] = {}
         self._turns: dict[str, _Heartbeat] = {}
         self._roles: dict[str, str] = {}
+        self._tolerated: set[str] = set()
 
     def wait_for(self, condition: str, reason: str) -> bool:
         """Mark a readiness condition as unmet, with a reason code or short word. Return whether the reason changed."""
@@ -36,6 +37,10 @@ class Health:
     def fulfil(self, condition: str) -> None:
         """Mark a readiness condition as met. Idempotent."""
         self._conditions[condition] = None
+
+    def tolerate(self, reason: str) -> None:
+        """From now on, stay ready while a condition is unmet for this reason. The condition is still reported."""
+        self._tolerated.add(reason)
 
     def note_turn(self, loop: str, *, within_s: float) -> None:
         """Record a heartbeat of `loop`. The loop counts as stalled if the next one takes longer than `within_s`."""
@@ -55,7 +60,7 @@ class Health:
 
     @property
     def is_ready(self) -> bool:
-        return self.is_live and not self.get_unmet_conditions()
+        return self.is_live and self._tolerated.issuperset(self.get_unmet_conditions().values())
 
     def get_stalled_loops(self) -> dict[str, float]:
         """Return the stalled loops, each with the seconds since its last heartbeat."""

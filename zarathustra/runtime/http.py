@@ -41,6 +41,10 @@ def build_app(
 
     async def on_metrics(_request: web.Request) -> web.Response:
         metrics.ready.set(health.is_ready)
+        metrics.waiting_for.clear()
+        stalled = dict.fromkeys(health.get_stalled_loops(), "stalled")
+        for dependency, reason in (stalled | health.get_unmet_conditions()).items():
+            metrics.waiting_for.labels(dependency=dependency, reason=reason).set(1)
         return web.Response(body=metrics.render(), headers={"Content-Type": "text/plain; version=0.0.4"})
 
     app = web.Application(middlewares=tuple(middlewares), client_max_size=max_body_bytes)

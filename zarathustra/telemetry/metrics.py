@@ -22,6 +22,9 @@ class Metrics:
         self.registry = CollectorRegistry()
         ProcessCollector(registry=self.registry)
         self.ready = self.gauge("ready", "1 if the service is ready, otherwise 0")
+        self.waiting_for = self.gauge(
+            "waiting_for", "1 for each failing dependency or stalled loop of the service", ["dependency", "reason"]
+        )
 
     def counter(self, name: str, help_text: str, labels: Sequence[str] = ()) -> Counter:
         return Counter(self._full_name(name), help_text, labels, registry=self.registry)

@@ -7,9 +7,9 @@ They need no login. Past its limits on waiting polls, the gateway responds witho
 an attacker with many addresses could then keep our operator's votes from the peers.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Final
 
 from aiohttp import web
@@ -29,12 +29,11 @@ REQUESTS_PER_MINUTE: Final = 3_000  # for each address
 BYTES_PER_MINUTE: Final = 64 << 20  # twice what a peer's two feeds read, with their bursts
 
 
-def build_handshake_route(handshake: Handshake) -> web.RouteDef:
+def build_handshake_route(handshake: Handshake, is_ready: Callable[[], bool] = lambda: True) -> web.RouteDef:
     """Build the route at which peers and clients check that this gateway is the one that the chain names."""
-    document = handshake.to_json()
 
     async def on_handshake(_request: web.Request) -> web.Response:
-        return web.json_response(document)
+        return web.json_response(replace(handshake, is_ready=is_ready()).to_json())
 
     return web.get(HANDSHAKE_PATH, on_handshake)
 
@@ -52,6 +51,9 @@ class RecordRoutes:
         site.runtime.metrics.gauge("waiting_polls", "Peers' polls that wait for a record").set_function(
             lambda: self._waiting
         )
+        self._polled_at_ms = site.runtime.now_ms()
+        age = site.runtime.metrics.gauge("inbound_poll_age_seconds", "Time since a peer last polled this gateway")
+        age.set_function(lambda: (site.runtime.now_ms() - self._polled_at_ms) / 1000)
 
     def build_route(self) -> web.RouteDef:
         return web.get(RECORDS_PATH, self.on_records)
@@ -77,6 +79,7 @@ class RecordRoutes:
         return web.Response(body=page, content_type="application/json", headers={"Cache-Control": "no-store"})
 
     async def _read(self, client: str | None, cursor: str, scope: Scope, wait: int) -> bytes:
+        self._polled_at_ms = self._site.runtime.now_ms()
         with ExitStack() as slot:
             may_wait = False
             with suppress(Invalid):

@@ -77,7 +77,11 @@ async def open_exchange(
     fetch = partial(fetch_directory, reader, GatewaysReader(rpc, deployment).fetch_urls)
     async with GatewayClient(domain, networks=settings.parse_peer_networks()) as client:
         peers = Peers(fetch, client, own, runtime)
-        exchange = Exchange(peers, clock, [build_handshake_route(Handshake(domain, own))])
+        runtime.metrics.gauge("mirror", "1 if the gateway serves no operator, and only copies").set(
+            settings.mirror and not own
+        )
+        handshake = build_handshake_route(Handshake(domain, own), lambda: runtime.health.is_ready)
+        exchange = Exchange(peers, clock, [handshake])
         exchange.jobs["peer-clock"] = partial(clock.run, runtime.stop)
         exchange.jobs["peers"] = partial(cancel_on_stop, partial(peers.run, clock), runtime.stop)
         if settings.kafka_bootstrap_servers:

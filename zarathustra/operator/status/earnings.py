@@ -1,20 +1,15 @@
 """Exports an operator's earned fees and performance score as EigenLayer's standard AVS metrics."""
 
 from collections import deque
-from collections.abc import Sequence
-from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.standing import Standing
-from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, OperatorId
+from zarathustra.operator.status.votes import LOOKBACK_BLOCKS, SCORED_TASKS, count_missed, fetch_counted_votes
 from zarathustra.operator.wiring import OperatorChain
 from zarathustra.telemetry.avs_labels import AVS_NAME
 from zarathustra.telemetry.metrics import Metrics
-
-SCORED_TASKS: Final = 100  # also in the score's help text
-LOOKBACK_BLOCKS: Final = 7_200  # how far back to score tasks at startup: one day of 12 s blocks
 
 
 class Earnings:
@@ -46,6 +41,8 @@ class Earnings:
             "Percent of the last 100 settled tasks that have the operator's vote",
             ["avs_name"],
         ).labels(avs_name=AVS_NAME)
+        missed = metrics.gauge("missed_tasks", "Tasks that have settled since the operator's last vote that counted")
+        missed.set_function(lambda: count_missed(self._has_signed))
         self._score.set(100)  # a new operator has missed no vote; 0 would be the worst score
         self._fees.labels(avs_name=AVS_NAME, token=format_address(ZERO_ADDRESS))  # export 0 before the first claim
 
@@ -64,20 +61,8 @@ class Earnings:
         self._claimed, self._fees_from = standing.claimed, BlockNumber(standing.block + 1)
 
     async def _read_tasks(self, last: BlockNumber) -> None:
-        first = max(0, last - LOOKBACK_BLOCKS) if self._tasks_from is None else self._tasks_from
-        settled = (await self._search.find_settled(BlockNumber(first), last))[-SCORED_TASKS:]
-        if settled:
-            self._has_signed.extend(await self._find_votes(settled))
+        first = last - LOOKBACK_BLOCKS if self._tasks_from is None else self._tasks_from
+        self._has_signed.extend(await fetch_counted_votes(self._reader, self._search, self._operator_id, first, last))
         if self._has_signed:
             self._score.set(100 * sum(self._has_signed) / len(self._has_signed))
         self._tasks_from = BlockNumber(last + 1)
-
-    async def _find_votes(self, settled: Sequence[TaskSubmitted]) -> list[bool]:
-        """Return, for each settled task whose operator set includes us, whether its certificate has our vote."""
-        versions = await self._reader.fetch_set_versions([one.task_id for one in settled])
-        votes = []
-        for one, version in zip(settled, versions, strict=True):
-            seat = (await self._reader.fetch_operator_set(version)).find(self._operator_id)
-            if seat is not None:
-                votes.append(bool(one.bitmap >> seat.slot & 1))
-        return votes

@@ -1,19 +1,19 @@
 """Exports an operator's stake and slashing status as EigenLayer's standard AVS metrics."""
 
+from contextlib import suppress
 from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
-from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.standing import Standing, fetch_standing
+from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import OperatorId
 from zarathustra.operator.status.earnings import Earnings
+from zarathustra.operator.status.polling import PAUSE_S, poll_status
 from zarathustra.operator.wiring import OperatorChain
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.runtime.stopping import pause
 from zarathustra.telemetry.avs_labels import AVS_NAME, QUORUM_NAME, QUORUM_NUMBER
 
-PAUSE_S: Final = 60.0
-IDLE_PAUSES: Final = 10  # between reads while the service is idle
 SLASH_BLOCKS: Final = 50_400  # a week of 12 s blocks
 
 
@@ -34,22 +34,32 @@ async def watch_stake(
     slashed = runtime.metrics.gauge(
         "eigen_slashing_status", "1 if the operator was slashed, else 0; see `LIFETIME_METRICS`", ["avs"]
     )
+    member = runtime.metrics.gauge(
+        "in_operator_set", "1 if the operator is active, and the latest set has its signing key", ["status"]
+    )
     search, known, was_slashed = EventSearch(chain.rpc, chain.deployment), None, False
     earnings = Earnings(chain, search, operator_id, runtime.metrics, is_lifetime=is_lifetime)
-    while not runtime.stop.is_set():
+
+    async def read() -> None:
+        nonlocal known, was_slashed
+        standing = await fetch_standing(chain.rpc, chain.deployment, operator_id)
+        stake = standing.record.stake
+        stakes.labels(avs_name=AVS_NAME, quorum_number=QUORUM_NUMBER, quorum_name=QUORUM_NAME).set(stake)
         try:
-            standing = await fetch_standing(chain.rpc, chain.deployment, operator_id)
-            stake = standing.record.stake
-            stakes.labels(avs_name=AVS_NAME, quorum_number=QUORUM_NUMBER, quorum_name=QUORUM_NAME).set(stake)
-            await earnings.read(standing)
             if stake != known:  # a slash changes the stake, so search the events only then
                 since = 0 if is_lifetime and known is None else standing.block - SLASH_BLOCKS
                 was_slashed |= await search.is_slashed(standing.operator, since)
                 slashed.labels(avs=AVS_NAME).set(was_slashed)
             known = stake
-        except (Retry, Invalid) as error:  # retried at the next poll; a metric must not stop the service
-            runtime.log.warning("Stake not read", reason=error.reason.code, error=str(error))
-        for _ in range(IDLE_PAUSES):
-            await pause(runtime.stop, pause_s)
-            if not chain.clock.is_idle:
-                break
+        finally:  # a node may lack the old logs of one search, which must not hide the other metrics
+            with suppress(Retry, Invalid):
+                await read_membership(standing)
+            await earnings.read(standing)
+
+    async def read_membership(standing: Standing) -> None:
+        version, status = standing.set_version, standing.record.status
+        seat = (await chain.reader.fetch_operator_set(version)).find(operator_id) if version else None
+        member.clear()
+        member.labels(status=status.name).set(seat is not None and status is OperatorStatus.ACTIVE)
+
+    await poll_status("stake", read, chain.clock, runtime, pause_s)

@@ -2,12 +2,16 @@
 
 import asyncio
 import json
+import re
 from pathlib import Path
 from typing import Any
 
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
 from devnet.parts.anvil import Anvil
+from devnet.parts.ports import find_free_port
 from tests.kit.chain.market import ACCOUNTS, DEV_KEYS, ETHER, OWNER, build_parameters, make_sender
 from tests.kit.signing.key_folder import PASSWORD, write_key_folder
 from zarathustra.bus.kafka.access import BusAccess
@@ -19,6 +23,7 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.main import main
 from zarathustra.core.types import Wei
 from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.operators import service_settings
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
@@ -26,6 +31,10 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.bus.kafka_fixture", "tests.kit.chain.anvil_fixture"]
 
 ACCOUNT = EcdsaSecretKey.generate()
+
+
+async def reject_key(_request: web.BaseRequest) -> web.Response:
+    return web.Response(status=401, text="invalid project id")
 
 
 async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
@@ -69,7 +78,13 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     await anvil.fund(rpc, compute_address(ACCOUNT), Wei(211 * 10**16))
     await asyncio.to_thread(run, "admin", "admit", owner, key="admin.json")
     init += (f"--kafka={kafka_bootstrap}", "--set=KAFKA_BOOTSTRAP_SERVERS=kafka:9092")
-    node = "--set=ETH_RPC_URLS=https://node.example/API-KEY"
+    monkeypatch.setattr(service_settings, "is_loopback", lambda _host: False)
+    node = f"--set=ETH_RPC_URLS={anvil.url}/?API-KEY"
+    async with RawTestServer(reject_key) as provider, Anvil(chain_id=5) as other, Anvil() as empty:
+        wrong = [provider.make_url("/API-KEY"), other.url, empty.url, f"http://127.0.0.1:{find_free_port()}", "API-KEY"]
+        failed = await asyncio.to_thread(run, *init, ",".join(map(str, [node, *wrong])), "--yes", status=1)
+    causes = "RPC URL 2.*rejects the API key.*URL 3.*another chain.*URL 4.*URL 5.*cannot reach.*URL 6"
+    assert re.match(causes, failed["error"]["details"]["ETH_RPC_URLS"])
     await asyncio.to_thread(run, *init, node, status=2)  # there is no terminal to confirm in
     assert await fetch_balance(owner) == 211 * 10**16
 
@@ -82,7 +97,7 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     assert {"FORMATS='float32'", "ETH_RPC_URLS_FILE='/run/zarathustra/eth-rpc-urls'"} <= {*files["compose.env"].split()}
 
     left = await fetch_balance(owner)
-    again = await asyncio.to_thread(run, *init, "--set=ETH_RPC_URLS=https://other.example")
+    again = await asyncio.to_thread(run, *init)
     assert ("stake" in again, again["topics"], await fetch_balance(owner)) == (False, [], left)
     assert {path.name: path.read_text() for path in (tmp_path / "keys").iterdir()} == files
 
@@ -99,3 +114,7 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
         "denylist.txt",
         "eth-rpc-urls",
     }
+
+    internal = f"http://localhost:{find_free_port()}"  # like a container's name, it has no dot and does not respond
+    assert "unchecked" in await asyncio.to_thread(run, *init[:5], f"--set=ETH_RPC_URLS={internal}")
+    assert [file.read_text() for file in (tmp_path / "keys").rglob("eth-rpc-urls")] == [internal, internal]

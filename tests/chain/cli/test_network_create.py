@@ -82,7 +82,9 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
         async with test_utils.TestServer(portal) as server:
             url, node = str(server.make_url("/")), "--set=ETH_RPC_URLS=https://node.example/API-KEY"
             await run("user", "network", "add", "main", url)
-            joined = await run("ann", "operator", "init", f"--network={url}", "--domain=ann.example.org", node, "--yes")
+            joined = await run(
+                "ann", "operator", "init", f"--network={url}", "--domain=ann.example.org", node, "--no-check", "--yes"
+            )
     assert "registered with 0.01 ETH" in joined
     assert "set-gateway my-operator https://ann.example.org" in joined
     assert "COMPOSE_PROFILES='operator,site,tls'" in (tmp_path / "my-operator" / "compose.env").read_text()

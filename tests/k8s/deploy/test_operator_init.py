@@ -34,6 +34,7 @@ async def test_install_in_a_new_namespace_provides_all_mounts_and_keeps_its_keys
         for _ in range(2):
             await asyncio.to_thread(cluster.install, settings)
         assert cluster.find_upload() is None
+        assert [cluster.replace_secret("ETH_RPC_URLS", b"https://node/OTHER") for _ in range(2)] == [True, False]
         with pytest.raises(Invalid, match="holds other keys"):
             replace(cluster, keys=create_keys(tmp_path / "other")).install(settings)
         objects = [*await api.list("secrets"), *await api.list("configmaps")]

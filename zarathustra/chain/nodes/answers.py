@@ -19,7 +19,11 @@ REVERT_CODE: Final = 3  # geth, reth, anvil: "execution reverted", with the reve
 VM_ERROR_CODE: Final = -32015  # Nethermind: the revert data is embedded in the text of `data`
 TOO_MANY_REQUESTS: Final = 429  # an HTTP status, which some providers also use as a JSON-RPC error code
 REFUSING_STATUSES: Final = frozenset({400, 413})  # with a non-JSON body: the range or batch is too large
-FORBIDDEN: Final = 403
+ACCESS_ERRORS: Final = {  # by HTTP status, for a response that is not JSON-RPC
+    401: "the RPC endpoint rejects the API key or password: check it in the URL",
+    403: "the RPC endpoint denies access: check the API key, and the allowed host names (geth: --http.vhosts)",
+    404: "this URL is not an RPC endpoint: check its path and its API key",
+}
 UNAVAILABLE: Final = 503  # counts as a rate limit if it has a Retry-After header
 MAX_MESSAGE_LENGTH: Final = 200
 MAX_RETRY_AFTER_S: Final = 3_600.0  # a bad header must not disable an endpoint for days
@@ -121,8 +125,9 @@ def parse_response(status: int, headers: Mapping[str, str], content: bytes) -> A
     except (ValueError, RecursionError) as error:
         if status in REFUSING_STATUSES:
             raise Refused(content[:MAX_MESSAGE_LENGTH].decode(errors="replace"), status=status) from error
-        hint = ": does the node accept this host name? (geth: --http.vhosts)" if status == FORBIDDEN else ""
-        raise Retry(Reason.RPC_ERROR, f"the response is not JSON{hint}", status=status) from error
+        raise Retry(Reason.RPC_ERROR, ACCESS_ERRORS.get(status, "the response is not JSON"), status=status) from error
+    if status in ACCESS_ERRORS and not isinstance(answer, list) and _find_error(answer) is None:
+        raise Retry(Reason.RPC_ERROR, ACCESS_ERRORS[status], status=status)
     if isinstance(answer, dict | list):
         return answer
     raise Retry(Reason.RPC_ERROR, "the response is not JSON-RPC", status=status, answer=repr(answer)[:80])

@@ -7,7 +7,7 @@ import shlex
 import sys
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -34,7 +34,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Topic, Wei
 from zarathustra.files.user_files import write_file
 from zarathustra.runtime.bus_settings import BusSettings
-from zarathustra.runtime.settings import PREFIX, load_settings
+from zarathustra.runtime.settings import PREFIX, Secret, load_settings
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.operators.compose import ENV_FILE, Compose
@@ -47,11 +47,13 @@ from zarathustra.sdk.operators.joining import (
 )
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.sdk.operators.kubernetes import VALUES_FILE, Kubernetes
+from zarathustra.sdk.operators.node_probe import probe_nodes
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, restake
 from zarathustra.sdk.operators.service_settings import ServiceSettings, build_settings, build_site_settings
 from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
 
 POLL_SECONDS: Final = 3.0
+NODES: Final = "ETH_RPC_URLS"
 BROKERS: Final = "KAFKA_BOOTSTRAP_SERVERS"
 
 
@@ -100,6 +102,7 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
     callback=_parse_overrides,
     help="A setting of the services, such as your own ETH_RPC_URLS. Can be repeated.",
 )
+@click.option("--no-check", is_flag=True, help="Do not try the RPC nodes, if only your containers can reach them.")
 @click.option("--wait", is_flag=True, help="Wait until your account is funded and admitted.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
 @click.option("--key-file", type=FILE, help="The keystore that pays the stake. Default: your profile's, or a new one.")
@@ -147,6 +150,8 @@ class Setup:
     stake: Wei
     gas: Wei
     percent: int | None  # share of the delegated EigenLayer stake to allocate; None without --restake
+    rpc_urls: bytes = field(default=b"", repr=False)  # to be saved; empty if those of an earlier run stay
+    checks_nodes: bool = True
 
     @property
     def keys(self) -> KeyFolder:
@@ -162,6 +167,8 @@ class Setup:
         missing, upload = self.settings.find_unreachable() | self._check_kafka(), None
         if "kafka" in missing and isinstance(self.bus, Invalid):
             missing.pop("KAFKA_BOOTSTRAP_SERVERS", None)
+        if self.checks_nodes and self.rpc_urls and NODES not in missing:
+            missing |= self._check_nodes()
         try:
             upload = self.platform.find_upload()
         except Invalid as error:
@@ -195,6 +202,16 @@ class Setup:
             if file.exists() and not (file == self.platform.file and is_uploaded):
                 risk = "these keys were set up elsewhere, and two validators with one voting key are slashed"
                 return {"move": f"{risk}. Stop the old one, move its votes (`export-votes`), then delete {file}"}
+        return {}
+
+    def _check_nodes(self) -> dict[str, str]:
+        faults = asyncio.run(probe_nodes(Secret(self.rpc_urls.decode()), self.network.record))
+        for fault in faults:
+            if fault.may_be_internal:
+                self.steps.add("warning", f"{fault.text}. Continue only if your containers reach it", unchecked=NODES)
+        if wrong := "; ".join(fault.text for fault in faults if not fault.may_be_internal):
+            fix = f"Pass the right URL and API key with --set {NODES}=…, or --no-check if only your containers reach it"
+            return {NODES: f"{wrong}. {fix}"}
         return {}
 
     def _check_kafka(self) -> dict[str, str]:
@@ -231,7 +248,7 @@ class Setup:
     def install(self) -> None:
         """Create the Kafka topics and write the settings file.
 
-        An existing file is kept, as the user may have edited it.
+        An existing file is kept, as the user may have edited it. RPC URLs are stored outside it, and can change.
         """
         from zarathustra.bus.kafka.operator_topics import create_operator_topics
 
@@ -240,6 +257,8 @@ class Setup:
             self.steps.add("topics", f"{len(created)} created" if created else "all exist", topics=created)
         file = self.platform.file
         if file.exists():
+            if self.rpc_urls and self.platform.replace_secret(NODES, self.rpc_urls):
+                self.steps.add("RPC URLs", "replaced: restart the services if they are running", replaced=NODES)
             self.steps.add("settings", f"{file} is kept: to apply other options, delete it first", file=str(file))
             return
         self.platform.install(self.settings)
@@ -309,7 +328,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
     bus = _load_shared_bus(network, options)
     is_compose = options["platform"] != "kubernetes"
     if options["domain"] and not (is_compose and bus is None):
-        raise click.UsageError("--domain is for a gateway of your own under Compose, not for Kubernetes or --kafka")
+        raise click.UsageError("--domain is for a gateway of your own under Compose; with Helm, set gateway.domain")
     keys = _open_keys(folder, steps)
     if isinstance(options["network"], NetworkFile) and not adopt_network(network):
         save_network(network, saved := folder / "network.json")
@@ -326,6 +345,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         settings = build_site_settings(network, keys.operator_id, platform.site_addresses, options["overrides"])
     else:
         settings = build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"])
+    saves_nodes = not platform.file.exists() or options["overrides"].keys() & {NODES, f"{NODES}_FILE"}
     return Setup(
         steps=steps,
         network=network,
@@ -337,6 +357,8 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         stake=stake,
         gas=options["gas"],
         percent=options["percent"],
+        rpc_urls=settings.files.get(NODES, b"") if saves_nodes else b"",
+        checks_nodes=not options["no_check"],
     )
 
 

@@ -57,6 +57,17 @@ class Compose:
             (self.keys.path / GATEWAY_FOLDER / DENYLIST).touch()
         give_to_containers(self.keys.path, *self.keys.path.glob(GATEWAY_FOLDER))
 
+    def replace_secret(self, name: str, content: bytes) -> bool:
+        """Replace every installed copy of a secret setting, and return whether one changed."""
+        copies = (self.keys.path / folder / _get_secret_file_name(name) for folder in ("", GATEWAY_FOLDER))
+        outdated = [file for file in copies if file.exists() and file.read_bytes() != content]
+        for file in outdated:
+            owner = file.stat().st_uid
+            replace_file(file, content, mode=PRIVATE)
+            if sys.platform != "win32":
+                os.chown(file, owner, -1)
+        return bool(outdated)
+
     def format_file(self, settings: ServiceSettings) -> str:
         """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
         variables = {

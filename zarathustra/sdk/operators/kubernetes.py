@@ -74,6 +74,15 @@ class Kubernetes:
         self._send_manifest("apply", _build_manifest("Secret", SETTINGS, _encode_base64(settings.files)))
         self._send_manifest("apply", _build_manifest("ConfigMap", DEPLOYMENT, {"deployment.json": settings.deployment}))
 
+    def replace_secret(self, name: str, content: bytes) -> bool:
+        """Replace an installed secret setting, and return whether it changed."""
+        found = self._kubectl("get", "secret", SETTINGS, "--ignore-not-found", "--output=json")
+        old = json.loads(found.strip() or "{}").get("data", {})
+        if (new := old | _encode_base64({name: content})) == old:
+            return False
+        self._send_manifest("apply", _build_manifest("Secret", SETTINGS, new))
+        return True
+
     def format_file(self, settings: ServiceSettings) -> str:
         """Return the Helm values as YAML. They contain no secrets, only the names of Kubernetes Secrets."""
         import yaml  # installed by the `services` extra

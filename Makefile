@@ -57,7 +57,7 @@ generate: prepare ## regenerate protobuf code, ABI and reference pages
 build: prepare ## the Python package, the Helm chart and the schemas of files, in dist/
 	@$(RUN) -m hatchling build -d dist
 	@$(RUN) -m tools.schemas dist
-	@.cache/kubernetes/bin/helm package deploy/k8s/charts/zarathustra --destination dist
+	@$(RUN) -m tools.chart_package dist $(IMAGE_REPOSITORY)
 
 locks: prepare ## resolve the lock files anew
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \

@@ -20,6 +20,8 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    outputs:
+      repository: ${{ steps.build.outputs.repository }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -41,7 +43,12 @@ jobs:
               sys.exit(f"CHANGELOG.md has no section for {version}")
           pathlib.Path("notes.md").write_text(found[1], encoding="utf-8")
       - run: .ci/run # builds geth with the runner's Go
-      - run: make build
+      - name: Build the packages, and a chart that names the images of the next job
+        id: build
+        run: |
+          repository="ghcr.io/${GITHUB_REPOSITORY,,}" # registries reject upper case
+          echo "repository=$repository" >> "$GITHUB_OUTPUT"
+          make build IMAGE_REPOSITORY="$repository"
       - uses: actions/upload-artifact@v6
         with: {name: dist-packages, path: dist, if-no-files-found: error}
       - uses: actions/upload-artifact@v6
@@ -77,7 +84,6 @@ jobs:
           {
             echo "image=$image@$digest"
             echo "version=${GITHUB_REF_NAME#v}"
-            echo "repository=ghcr.io/${GITHUB_REPOSITORY,,}" # registries reject upper case
           } >> "$GITHUB_OUTPUT"
       - uses: docker/build-push-action@v6
         id: build
@@ -86,7 +92,7 @@ jobs:
           file: deploy/docker/Dockerfile
           target: ${{ matrix.target }}
           push: true
-          tags: ${{ steps.base.outputs.repository }}${{ matrix.suffix }}:${{ steps.base.outputs.version }}
+          tags: ${{ needs.check.outputs.repository }}${{ matrix.suffix }}:${{ steps.base.outputs.version }}
           build-args: |
             BASE=${{ steps.base.outputs.image }}
             VERSION=${{ steps.base.outputs.version }}
@@ -95,7 +101,7 @@ jobs:
           sbom: true
       - name: Record the digest, and save the image that fits a release's 2 GiB
         env:
-          IMAGE: ${{ steps.base.outputs.repository }}${{ matrix.suffix }}@${{ steps.build.outputs.digest }}
+          IMAGE: ${{ needs.check.outputs.repository }}${{ matrix.suffix }}@${{ steps.build.outputs.digest }}
           TARGET: ${{ matrix.target }}
           VERSION: ${{ steps.base.outputs.version }}
         run: |

@@ -15,6 +15,11 @@ import aiohttp
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")  # where Kubernetes mounts it
 DEVELOPMENT_PREFIX: Final = "development-"  # of the key files from `devnet.keys`; dropped in a Secret
+# Argo CD can take objects with the release's label for its own, and would delete those that the chart does not render.
+KEEP: Final = {
+    "argocd.argoproj.io/sync-options": "Prune=false",
+    "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+}
 
 
 @dataclass(frozen=True)
@@ -39,7 +44,11 @@ class Cluster:
         body = {
             "apiVersion": "v1",
             "kind": kind,
-            "metadata": {"name": full_name, "labels": {"app.kubernetes.io/instance": self.release}},
+            "metadata": {
+                "name": full_name,
+                "labels": {"app.kubernetes.io/instance": self.release},
+                "annotations": KEEP,
+            },
             "data" if kind == "ConfigMap" else "stringData": {key: path.read_text() for key, path in files.items()},
         }
         async with self.session.post(self._path(kind), json=body) as response:

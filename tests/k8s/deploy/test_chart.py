@@ -24,17 +24,19 @@ from tests.kit.helm import (
     run_helm,
 )
 from tests.kit.paths import ROOT
+from tools.chart_package import package_chart
 from tools.pages.settings import SERVICES
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.http import SHUTDOWN_SECONDS
 from zarathustra.runtime.lifecycle import DRAIN_SECONDS
 from zarathustra.runtime.settings import list_variables
+from zarathustra.runtime.version import VERSION
 
 TOGGLES = sorted((CHART / "ci").glob("*.yaml"))
 CASES = {"operator": (OPERATOR,), "testnet": (TESTNET,), **{file.stem: (OPERATOR, file) for file in TOGGLES}}
 CASES["website"] = WEBSITE
 KUBERNETES = ("1.27", "1.37")  # the oldest supported version, and the newest with schemas
-CUSTOM = frozenset({"ServiceMonitor", "PrometheusRule", "ScaledObject"})  # from optional CRDs
+CUSTOM = frozenset({"ServiceMonitor", "PrometheusRule", "ScaledObject", "HTTPRoute"})  # from optional CRDs
 RELEASED_VALUES = """
 operators: {main: {existingSecret: operator-main}}
 services: {dropbox: {enabled: true}}
@@ -273,6 +275,7 @@ def test_relayer_has_its_own_evaluator_and_cannot_reach_the_broker(
     ("values", "expected"),
     [
         ("services: {gateway: {enabled: false}}", "kafka.enabled needs services.gateway.enabled"),
+        ("gateway: {issuer: a, parentRefs: [{name: b}]}", "(?s)gateway.domain must be.*remove issuer"),
         ("website: {enabled: true, domain: 'https://a.org'}", "(?s)without https.*a certificate.*portal.enabled"),
         (
             "{settings: {OPERATORS: ''}, services: {gateway: {replicas: 2}}}",
@@ -319,6 +322,10 @@ services:
         ("replicas: 3", "'replicas' not allowed"),
         ("services: {performer: {autoscaling: {by: lag, max: 4}}}", "autoscaling"),
         ("services: {performer: {autoscaling: {by: queue, target: 1, max: 4}}}", "only the evaluator"),
+        (
+            "services: {indexer: {enabled: true, replicas: 5, autoscaling: {by: lag, target: 1, max: 4}}}",
+            "(?s)indexer has no backlog.*must not exceed",
+        ),
     ],
 )
 def test_values_that_violate_the_schema_are_rejected(values: str, expected: str, tmp_path: Path) -> None:
@@ -326,6 +333,61 @@ def test_values_that_violate_the_schema_are_rejected(values: str, expected: str,
     wrong.write_text(values)
     with pytest.raises(HelmError, match=expected):
         render(OPERATOR, wrong)
+
+
+@pytest.mark.parametrize("case", ["operator", "testnet", "website"])
+def test_node_pool_places_every_pod_and_renames_the_immutable_jobs(
+    rendered: dict[str, list[Object]], case: str, tmp_path: Path
+) -> None:
+    """Like Argo CD, this renders both versions as revision 1."""
+    pool = {"nodeSelector": {"pool": "avs"}, "tolerations": [{"key": "avs"}]}
+    (values := tmp_path / "values.yaml").write_text(json.dumps({"serviceDefaults": pool}))
+    moved = render(*CASES[case], values)
+    assert [name for name, pod in list_pods(moved) if {key: pod.get(key) for key in pool} != pool] == []
+    old, new = ({one["metadata"]["name"] for one in each if one["kind"] == "Job"} for each in (rendered[case], moved))
+    assert len(old) == len(new - old) > 0
+
+
+def test_unchanged_values_render_the_same_objects(rendered: dict[str, list[Object]]) -> None:
+    assert render(TESTNET) == rendered["testnet"]
+
+
+@pytest.mark.parametrize("scaler", [{}, {"prometheus": "http://prometheus:9090"}], ids=["adapter", "keda"])
+def test_services_scale_on_their_own_backlog_from_their_replicas(scaler: dict[str, str], tmp_path: Path) -> None:
+    backlogs = {"performer": "followed_tasks", "evaluator": "queued_rounds", "aggregator": "lag_records"}
+    scaled = {"replicas": 2, "autoscaling": {"by": "lag", "target": 20, "max": 4, **scaler}}
+    (values := tmp_path / "values.yaml").write_text(json.dumps({"services": dict.fromkeys(backlogs, scaled)}))
+    rules = yaml.safe_load((CHART / "monitoring" / "prometheus-adapter.yaml").read_text())["rules"]["external"]
+    for spec in (one["spec"] for one in render(OPERATOR, values) if "scaleTargetRef" in one.get("spec", {})):
+        if scaler:
+            query = spec["triggers"][0]["metadata"]["query"]
+        else:
+            name = spec["metrics"][0]["external"]["metric"]["name"]
+            (query,) = (rule["seriesQuery"] for rule in rules if name in str(rule))
+        assert (gauge := backlogs.pop(spec["scaleTargetRef"]["name"].split("-")[1])) in query
+        assert f"`{gauge}` (gauge" in (ROOT / "docs" / "reference" / "metrics.md").read_text()
+        assert spec["minReplicaCount" if scaler else "minReplicas"] == 2
+    assert not backlogs
+
+
+def test_gateway_is_exposed_only_on_request_and_only_on_its_public_port(rendered: dict[str, list[Object]]) -> None:
+    assert not {"Ingress", "HTTPRoute"} & {one["kind"] for one in rendered["operator"]}
+    ingress = find(rendered["ingress"], "Ingress", "net-gateway")["spec"]
+    assert ingress["tls"] == [{"hosts": ["gateway.example.org"], "secretName": "net-gateway-tls"}]
+    (path,) = ingress["rules"][0]["http"]["paths"]
+    assert path["backend"]["service"] == {"name": "net-gateway", "port": {"name": "public"}}
+    route = find(rendered["http-route"], "HTTPRoute", "net-gateway")["spec"]
+    assert (route["hostnames"], route["parentRefs"][0]["sectionName"]) == (["gateway.example.org"], "https")
+    assert [(one["name"], one["port"]) for one in route["rules"][0]["backendRefs"]] == [("net-gateway", 9108)]
+
+
+def test_packaged_chart_names_the_released_images(tmp_path: Path) -> None:
+    package_chart(tmp_path, "registry.example.org/lab/avs")
+    (package,) = tmp_path.glob("*.tgz")
+    text = run_helm("template", package, f"--values={OPERATOR}", "--set=images.evaluator.tag=torch,kafka.enabled=false")
+    pods = list_pods([one for one in yaml.load_all(text, yaml.CSafeLoader) if one])
+    images = {one["image"] for _, pod in pods for one in list_containers(pod)}
+    assert images == {f"registry.example.org/lab/avs:{VERSION}", "registry.example.org/lab/avs-evaluator:torch"}
 
 
 def test_chart_version_matches_the_project_version() -> None:

@@ -57,6 +57,13 @@ def test_ingress_has_a_certificate_for_the_domain_and_leads_only_to_the_proxy(ob
     assert [path["backend"]["service"]["name"] for path in rule["http"]["paths"]] == ["net-proxy"]
 
 
+def test_http_route_replaces_the_ingress(tmp_path: Path) -> None:
+    (values := tmp_path / "values.yaml").write_text("website: {issuer: '', parentRefs: [{name: public}]}")
+    [route] = [one for one in render(*WEBSITE, values) if one["kind"] in {"Ingress", "HTTPRoute"}]
+    assert (route["apiVersion"], route["spec"]["hostnames"]) == ("gateway.networking.k8s.io/v1", ["ml.example.org"])
+    assert [(one["name"], one["port"]) for one in route["spec"]["rules"][0]["backendRefs"]] == [("net-proxy", 8080)]
+
+
 def test_website_has_the_services_settings_and_routes_of_the_compose_file(objects: list[Object]) -> None:
     def list_routes(caddyfile: str) -> list[str]:
         return re.findall(r"^\t+((?:@|handle|respond|uri|reverse_proxy).*?)(?: \{)?$", caddyfile, re.MULTILINE)

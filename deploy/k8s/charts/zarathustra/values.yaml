@@ -46,22 +46,22 @@ operatorFiles:
 serviceDefaults:
   enabled: true
   image: runtime
-  replicas: 1
+  replicas: 1 # with autoscaling, the minimum
   perOperator: false # one workload for each operator above, with that operator's keys
   settings: {}
   # A disk of its own at /var/lib/zarathustra, and the setting that gets a path on it: {setting: DATA_DIR, size: 1Gi}.
   # Its old pod ends before the new one starts. It runs once, unless `perReplica` gives each replica a disk.
   disk: {}
   # {by: cpu, target: 80, max: 4} makes a HorizontalPodAutoscaler, percent of the request.
-  # {by: lag, target: 20, max: 4} makes one too, unfinished records for each pod: monitoring/prometheus-adapter.yaml has
-  # what it reads. With `prometheus: http://…` KEDA reads the same there, by a ScaledObject.
-  # {by: queue, target: 16, max: 4} does the same for the evaluator, in waiting rounds for each pod.
+  # {by: lag, target: 20, max: 4} makes one for the backlog per pod: a performer's open tasks, or the unprocessed records
+  # of a validator, aggregator or notifier. {by: queue, target: 16, max: 4} counts the evaluator's waiting rounds.
+  # Both need monitoring/prometheus-adapter.yaml, or `prometheus: http://…`, which makes a ScaledObject for KEDA.
   # Performers share their work. Validators do with a signer; without one, one of them votes and the others stand by.
   autoscaling: {}
   egress: true # false blocks all outgoing connections
   resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}
   runtimeClassName: ""
-  nodeSelector: {}
+  nodeSelector: {} # this and `tolerations` also place Kafka, the chain, the proxy, Jobs and tests
   tolerations: []
   podAnnotations: {}
 
@@ -75,7 +75,7 @@ services:
       DATABASE_URL: "sqlite:////var/lib/zarathustra/portal.sqlite"
       CLIENT_ADDRESS_HEADER: X-Forwarded-For # otherwise all clients share the Ingress's rate limit
     resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}} # data previews and ONNX exports
-  gateway: # exchanges records and files with other operators, and takes uploads; give its port 9108 an Ingress
+  gateway: # exchanges records and files with other operators, and takes uploads; `gateway` below exposes it
     enabled: false
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
     resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}} # the largest artefact has 256 MiB
@@ -125,12 +125,23 @@ terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 
 # ---- the cluster
 
-website: # an Ingress with TLS, for the portal at / and the relayer at /relayer
-  enabled: false
+gateway: # with a domain, an Ingress with TLS or an HTTPRoute leads to the public port of the operator's gateway
   domain: ""
-  issuer: "" # a ClusterIssuer of cert-manager, which obtains the certificate
+  issuer: "" # for an Ingress: a ClusterIssuer of cert-manager, which obtains the certificate
   tlsSecret: "" # or the Secret with your own certificate
   ingressClassName: "" # empty: the cluster's default
+  parentRefs: [] # for an HTTPRoute instead: [{name: public, namespace: ingress, sectionName: https}]
+  requestTimeout: 10m # of the HTTPRoute, for long polls and large files; empty if the controller has no timeouts
+  annotations: {}
+
+website: # the same for the portal at / and the relayer at /relayer
+  enabled: false
+  domain: ""
+  issuer: ""
+  tlsSecret: ""
+  ingressClassName: ""
+  parentRefs: []
+  requestTimeout: 10m
   annotations: {}
   proxyImage: "caddy:2.11.2"
 

@@ -10,3 +10,6 @@ rules:
     - seriesQuery: 'zarathustra_evaluator_queued_rounds{namespace!="",service!=""}'
       resources: {overrides: {namespace: {resource: namespace}}}
       metricsQuery: 'sum(<<.Series>>{<<.LabelMatchers>>})'
+    - seriesQuery: 'zarathustra_performer_followed_tasks{namespace!="",service!=""}'
+      resources: {overrides: {namespace: {resource: namespace}}}
+      metricsQuery: 'sum(<<.Series>>{<<.LabelMatchers>>})'

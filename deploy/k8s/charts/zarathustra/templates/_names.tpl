@@ -52,11 +52,22 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{- /* Fields common to all pods. Service links are off, because their variables would look like settings. */ -}}
+{{- /* The common fields of a pod that is not one of `services`, and so is placed by `serviceDefaults`. */ -}}
 {{- define "zarathustra.podCommon" -}}
+{{ include "zarathustra.podFields" (dict "root" . "spec" .Values.serviceDefaults) }}
+{{- end }}
+
+{{- /* Fields of all pods; dict "root" $ "spec" …. Service links are off: their variables would look like settings. */ -}}
+{{- define "zarathustra.podFields" -}}
 enableServiceLinks: false
-{{ include "zarathustra.podSecurity" . }}
-{{- with .Values.imagePullSecrets }}
+{{ include "zarathustra.podSecurity" .root }}
+{{- with .spec.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .spec.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .root.Values.imagePullSecrets }}
 imagePullSecrets:
 {{- range . }}
   - name: {{ . }}

@@ -11,16 +11,10 @@ metadata:
   {{- end }}
 spec:
   automountServiceAccountToken: false
-  {{- include "zarathustra.podCommon" .root | nindent 2 }}
+  {{- include "zarathustra.podFields" (dict "root" .root "spec" $spec) | nindent 2 }}
   terminationGracePeriodSeconds: {{ .root.Values.terminationGracePeriodSeconds }}
   {{- with $spec.runtimeClassName }}
   runtimeClassName: {{ . }}
-  {{- end }}
-  {{- with $spec.nodeSelector }}
-  nodeSelector: {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with $spec.tolerations }}
-  tolerations: {{- toYaml . | nindent 4 }}
   {{- end }}
   topologySpreadConstraints:
     - maxSkew: 1

@@ -19,18 +19,16 @@
 {{- if and (.Values.kafka | default dict).enabled (not $hasGateway) }}
   - kafka.enabled needs services.gateway.enabled: otherwise no record reaches the other operators
 {{- end }}
-{{- if (.Values.website | default dict).enabled }}{{ include "zarathustra.wrongWebsite" . }}{{ end }}
+{{- $website := .Values.website | default dict }}
+{{- $gateway := .Values.gateway | default dict }}
+{{- if $website.enabled }}
+  {{- include "zarathustra.wrongRoute" (dict "root" . "key" "website" "service" "portal") }}
 {{- end }}
-
-{{- define "zarathustra.wrongWebsite" -}}
-{{- if not (regexMatch "^([a-z0-9]([a-z0-9-]*[a-z0-9])?[.])+[a-z][a-z0-9-]*$" .Values.website.domain) }}
-  - website.domain must be a lower-case domain name without https://, such as ml.example.org
+{{- if or $gateway.domain $gateway.issuer $gateway.tlsSecret $gateway.parentRefs }}
+  {{- include "zarathustra.wrongRoute" (dict "root" . "key" "gateway" "service" "gateway") }}
 {{- end }}
-{{- if not (or .Values.website.issuer .Values.website.tlsSecret) }}
-  - website needs a certificate: set website.issuer (cert-manager) or website.tlsSecret
-{{- end }}
-{{- if not .Values.services.portal.enabled }}
-  - website needs services.portal.enabled: see values-website.yaml
+{{- if and $website.enabled $gateway.domain (eq $website.domain $gateway.domain) }}
+  - gateway.domain must differ from website.domain
 {{- end }}
 {{- end }}
 

@@ -1,11 +1,18 @@
 {{- /* `helm test`: `zarathustra operator doctor` for each operator, with the settings of its performer. */ -}}
 {{- $root := . }}
-{{- range (include "zarathustra.workloads" . | fromJson).list }}
+{{- $workloads := (include "zarathustra.workloads" . | fromJson).list }}
+{{- range $workloads }}
 {{- if eq .service "performer" }}
 {{- $part := dict "root" $root "name" (printf "doctor-%s" .operator) }}
 {{- $image := include "zarathustra.image" (dict "root" $root "image" "runtime" "operator" .operator) }}
 {{- $pod := dict "root" $root "workload" . }}
 {{- $sources := printf "%s\n%s" (include "zarathustra.sources" $pod | trim) (include "zarathustra.keys" $pod | trim) }}
+{{- $urls := list }}
+{{- range $workloads }}
+  {{- if and (eq .operator $pod.workload.operator) (or .spec.replicas .spec.autoscaling) }}
+    {{- $urls = append $urls (printf "http://%s-%s:9100" $root.Release.Name .name) }}
+  {{- end }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Pod
@@ -26,6 +33,7 @@ spec:
       args: [zarathustra.cli, operator, doctor, /run/zarathustra, --skip=disk]
       env: {{- include "zarathustra.environment" $pod | trim | nindent 8 }}
         - {name: NETWORK_ENGINES, value: {{ $root.Values.engines | default list | join "," | quote }}}
+        - {name: SERVICE_URLS, value: {{ join "," $urls | quote }}}
         {{- if kindIs "string" $root.Values.settings.PEER_NETWORKS }}
         - {name: PEER_NETWORKS, value: {{ $root.Values.settings.PEER_NETWORKS | quote }}}
         {{- end }}

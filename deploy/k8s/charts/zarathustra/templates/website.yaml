@@ -1,5 +1,5 @@
 {{- /*
-The website's Ingress, and a proxy behind it with the routes of deploy/compose/Caddyfile. The Ingress API can neither
+The website's route, and a proxy behind it with the routes of deploy/compose/Caddyfile. The Ingress API can neither
 strip a prefix nor block a path, except with annotations that differ for each controller.
 */ -}}
 {{- define "zarathustra.caddyfile" -}}
@@ -40,26 +40,7 @@ strip a prefix nor block a path, except with annotations that differ for each co
 {{- $name := include "zarathustra.name" $part }}
 {{- $labels := include "zarathustra.labels" $part }}
 {{- $selector := include "zarathustra.selector" $part }}
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- $labels | nindent 4 }}
-  {{- with merge dict ($website.annotations | default dict) (empty $website.issuer | ternary dict (dict "cert-manager.io/cluster-issuer" $website.issuer)) }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  {{- with $website.ingressClassName }}
-  ingressClassName: {{ . }}
-  {{- end }}
-  tls:
-    - hosts: [{{ $website.domain | quote }}]
-      secretName: {{ $website.tlsSecret | default (printf "%s-tls" .Release.Name) }}
-  rules:
-    - host: {{ $website.domain | quote }}
-      http:
-        paths:
-          - {path: /, pathType: Prefix, backend: {service: {name: {{ $name }}, port: {name: public}}}}
+{{ include "zarathustra.route" (dict "root" . "name" "proxy" "port" 8080 "object" .Release.Name "values" $website) }}
 ---
 apiVersion: v1
 kind: Service

@@ -76,6 +76,8 @@ spec:
   selector:
     matchLabels: {{- $selector | nindent 6 }}
 {{- end }}
+{{- $minimum := max 1 .spec.replicas }}
+{{- $backlog := include "zarathustra.backlog" .service | fromJson }}
 {{- with .spec.autoscaling }}
 ---
 {{- if not .prometheus }}
@@ -86,7 +88,7 @@ metadata:
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: {{ $kind }}, name: {{ include "zarathustra.name" $part }}}
-  minReplicas: 1
+  minReplicas: {{ $minimum }}
   maxReplicas: {{ .max }}
   metrics:
     {{- if eq .by "cpu" }}
@@ -95,7 +97,7 @@ spec:
     - type: External
       external:
         metric:
-          name: {{ eq .by "queue" | ternary "zarathustra_evaluator_queued_rounds" "zarathustra_unfinished_records" }}
+          name: {{ $backlog.metric }}
           selector: {matchLabels: {service: {{ include "zarathustra.name" $part }}}}
         target: {type: AverageValue, averageValue: {{ .target | quote }}}
     {{- end }}
@@ -107,14 +109,14 @@ metadata:
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
 spec:
   scaleTargetRef: {kind: {{ $kind }}, name: {{ include "zarathustra.name" $part }}}
-  minReplicaCount: 1
+  minReplicaCount: {{ $minimum }}
   maxReplicaCount: {{ .max }}
   triggers:
     - type: prometheus
       metadata:
         serverAddress: {{ .prometheus }}
         query: >-
-          sum({__name__=~"zarathustra_{{ eq .by "queue" | ternary "evaluator_queued_rounds" ".+_(lag_records|records_in_flight)" }}",
+          sum({__name__=~"{{ $backlog.series }}",
           namespace="{{ $root.Release.Namespace }}",service="{{ include "zarathustra.name" $part }}"})
         threshold: {{ .target | quote }}
 {{- end }}

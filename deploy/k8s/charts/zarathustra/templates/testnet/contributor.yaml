@@ -4,36 +4,34 @@ Publishes the example project, wins its first reward, and stores a funded accoun
 RELEASE-guest. Like the founding Job, it runs in each revision and repeats nothing.
 */ -}}
 {{- $part := dict "root" . "name" "contributor" }}
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ include "zarathustra.name" $part }}-{{ .Release.Revision }}
-  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
-spec:
-  backoffLimit: 3
-  template:
-    metadata:
-      labels: {{- include "zarathustra.labels" $part | nindent 8 }}
-    spec:
-      restartPolicy: Never
-      serviceAccountName: {{ include "zarathustra.name" (dict "root" . "name" "founding") }}
-      {{- include "zarathustra.podCommon" . | nindent 6 }}
-      containers:
-        - name: contributor
-          image: {{ include "zarathustra.image" (dict "root" . "image" "runtime") }}
-          imagePullPolicy: {{ .Values.imagePullPolicy }}
-          args:
-            - devnet.contributor
-            - --network=/run/zarathustra/network.json
-            - --ipfs-url=http://{{ .Release.Name }}-store:9100
-            - --guest=/tmp/guest
-            - --release={{ .Release.Name }}
-          {{- include "zarathustra.containerSecurity" . | nindent 10 }}
-          resources: {{- toYaml .Values.serviceDefaults.resources | nindent 12 }}
-          volumeMounts:
-            - {name: tmp, mountPath: /tmp}
-            - {name: deployment, mountPath: /run/zarathustra, readOnly: true}
-      volumes:
-        - {name: tmp, emptyDir: {}}
-        - {name: deployment, configMap: {name: {{ .Release.Name }}-deployment}}
+{{ include "zarathustra.job" (set $part "spec" (include "zarathustra.contributor" .)) }}
+{{- end }}
+
+{{- define "zarathustra.contributor" }}
+backoffLimit: 3
+template:
+  metadata:
+    labels: {{- include "zarathustra.labels" (dict "root" . "name" "contributor") | nindent 6 }}
+  spec:
+    restartPolicy: Never
+    serviceAccountName: {{ include "zarathustra.name" (dict "root" . "name" "founding") }}
+    {{- include "zarathustra.podCommon" . | nindent 4 }}
+    containers:
+      - name: contributor
+        image: {{ include "zarathustra.image" (dict "root" . "image" "runtime") }}
+        imagePullPolicy: {{ .Values.imagePullPolicy }}
+        args:
+          - devnet.contributor
+          - --network=/run/zarathustra/network.json
+          - --ipfs-url=http://{{ .Release.Name }}-store:9100
+          - --guest=/tmp/guest
+          - --release={{ .Release.Name }}
+        {{- include "zarathustra.containerSecurity" . | nindent 8 }}
+        resources: {{- toYaml .Values.serviceDefaults.resources | nindent 10 }}
+        volumeMounts:
+          - {name: tmp, mountPath: /tmp}
+          - {name: deployment, mountPath: /run/zarathustra, readOnly: true}
+    volumes:
+      - {name: tmp, emptyDir: {}}
+      - {name: deployment, configMap: {name: {{ .Release.Name }}-deployment}}
 {{- end }}

@@ -1,54 +1,11 @@
 {{- if .Values.testnet.enabled }}
 {{- /*
 Deploys the contracts, registers the operators and creates the topics. Keys and deployment become Secrets and a
-ConfigMap; the services' pods wait for these. Each revision has a Job of its own, because a Job cannot be changed; all
-but the first find the network there.
+ConfigMap; the services' pods wait for these. It runs again in each upgrade, and then finds the network there.
 */ -}}
 {{- $part := dict "root" . "name" "founding" }}
 {{- $name := include "zarathustra.name" $part }}
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ $name }}-{{ .Release.Revision }}
-  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
-spec:
-  backoffLimit: 3
-  template:
-    metadata:
-      labels: {{- include "zarathustra.labels" $part | nindent 8 }}
-    spec:
-      restartPolicy: Never
-      serviceAccountName: {{ $name }}
-      {{- include "zarathustra.podCommon" . | nindent 6 }}
-      containers:
-        - name: founding
-          image: {{ include "zarathustra.image" (dict "root" . "image" "runtime") }}
-          imagePullPolicy: {{ .Values.imagePullPolicy }}
-          args:
-            - devnet.testnet
-            - --rpc-url=http://{{ .Release.Name }}-chain:8545
-            - --bootstrap-servers={{ .Release.Name }}-kafka:9092
-            - --ipfs-url=http://{{ .Release.Name }}-store:9100
-            {{- if (.Values.services.relayer | default dict).enabled }}
-            - --relayer-url=http://{{ .Release.Name }}-relayer:9100
-            {{- end }}
-            {{- if (.Values.services.gateway | default dict).enabled }}
-            - --gateway-url=http://{{ .Release.Name }}-gateway:9108
-            - --upload-url=http://{{ .Release.Name }}-gateway:9108
-            {{- else if .Values.services.dropbox.enabled }}
-            - --upload-url=http://{{ .Release.Name }}-dropbox:9100
-            {{- end }}
-            - --operators={{ .Values.testnet.operators }}
-            - --directory=/var/lib/founding
-            - --release={{ .Release.Name }}
-          {{- include "zarathustra.containerSecurity" . | nindent 10 }}
-          resources: {{- toYaml .Values.serviceDefaults.resources | nindent 12 }}
-          volumeMounts:
-            - {name: tmp, mountPath: /tmp}
-            - {name: keys, mountPath: /var/lib/founding}
-      volumes:
-        - {name: tmp, emptyDir: {}}
-        - {name: keys, emptyDir: {medium: Memory}}
+{{ include "zarathustra.job" (set $part "spec" (include "zarathustra.founding" .)) }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -72,4 +29,44 @@ metadata:
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}]
+{{- end }}
+
+{{- define "zarathustra.founding" }}
+backoffLimit: 3
+template:
+  metadata:
+    labels: {{- include "zarathustra.labels" (dict "root" . "name" "founding") | nindent 6 }}
+  spec:
+    restartPolicy: Never
+    serviceAccountName: {{ .Release.Name }}-founding
+    {{- include "zarathustra.podCommon" . | nindent 4 }}
+    containers:
+      - name: founding
+        image: {{ include "zarathustra.image" (dict "root" . "image" "runtime") }}
+        imagePullPolicy: {{ .Values.imagePullPolicy }}
+        args:
+          - devnet.testnet
+          - --rpc-url=http://{{ .Release.Name }}-chain:8545
+          - --bootstrap-servers={{ .Release.Name }}-kafka:9092
+          - --ipfs-url=http://{{ .Release.Name }}-store:9100
+          {{- if (.Values.services.relayer | default dict).enabled }}
+          - --relayer-url=http://{{ .Release.Name }}-relayer:9100
+          {{- end }}
+          {{- if (.Values.services.gateway | default dict).enabled }}
+          - --gateway-url=http://{{ .Release.Name }}-gateway:9108
+          - --upload-url=http://{{ .Release.Name }}-gateway:9108
+          {{- else if .Values.services.dropbox.enabled }}
+          - --upload-url=http://{{ .Release.Name }}-dropbox:9100
+          {{- end }}
+          - --operators={{ .Values.testnet.operators }}
+          - --directory=/var/lib/founding
+          - --release={{ .Release.Name }}
+        {{- include "zarathustra.containerSecurity" . | nindent 8 }}
+        resources: {{- toYaml .Values.serviceDefaults.resources | nindent 10 }}
+        volumeMounts:
+          - {name: tmp, mountPath: /tmp}
+          - {name: keys, mountPath: /var/lib/founding}
+    volumes:
+      - {name: tmp, emptyDir: {}}
+      - {name: keys, emptyDir: {medium: Memory}}
 {{- end }}

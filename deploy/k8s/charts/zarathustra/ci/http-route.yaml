@@ -1,0 +1,3 @@
+gateway:
+  domain: gateway.example.org
+  parentRefs: [{name: public, namespace: ingress, sectionName: https}]

@@ -1,0 +1,1 @@
+gateway: {domain: gateway.example.org, issuer: letsencrypt}

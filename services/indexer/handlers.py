@@ -1,5 +1,6 @@
 """Turns the chain follower's events and checkpoints into Kafka records, and publishes them."""
 
+import math
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
@@ -11,6 +12,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Checkpoint, TimedRecord
 from zarathustra.core.types import Topic
 from zarathustra.runtime.records import project_key
+from zarathustra.system.loop_clock import get_time
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.codec import encode, record_type
@@ -23,6 +25,7 @@ class BusSink:
     """The chain follower's `EventSink`, which writes to the topics `chain-events.v1` and `indexer-checkpoint.v1`."""
 
     def __init__(self, send: Send, metrics: Metrics, *, chain_id: int) -> None:
+        self.published_at = -math.inf  # on the event loop's clock
         self._send = send
         self._checkpoints = CheckpointRecords(chain_id)
         self._log = get_logger(component="indexer")
@@ -51,6 +54,7 @@ class BusSink:
     async def publish(self, records: Sequence[TimedRecord]) -> None:
         """Publish event records in order, and return once every in-sync Kafka replica has them."""
         await self._send([build_event_record(timed) for timed in records])
+        self.published_at = get_time()
         for kind, count in Counter(record_type(timed.record) for timed in records).items():
             self._records.labels(type=kind).inc(count)
         retracted = sum(isinstance(timed.record, Retracted) for timed in records)

@@ -7,7 +7,9 @@ from zarathustra.bus.lease import Lease, Term
 from zarathustra.chain.events.follow import ChainFollower
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.operator.chain_state.head import AWAKE_SECONDS, compute_idle_pause
 from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.system.loop_clock import get_time
 from zarathustra.telemetry.log import get_logger
 
 CATCH_UP: Final = "catch-up"
@@ -25,6 +27,7 @@ class Replica:
         self._follower = follower
         self._log = get_logger(component="indexer")
         self._restored: Term | None = None  # the lease term for which the checkpoint was restored
+        self._restored_at = self._next_pass = 0.0
 
     @property
     def is_active(self) -> bool:
@@ -59,6 +62,19 @@ class Replica:
         if term is not self._restored:
             checkpoint = self._sink.restore(term.state)
             self._follower.restore(checkpoint)
-            self._restored = term
+            self._restored, self._restored_at, self._next_pass = term, get_time(), 0.0
             self._log.info("Indexing", from_block=checkpoint.view.tip.number if checkpoint else None, term=term.number)
-        return await self._follower.catch_up()
+        return get_time() < self._next_pass or await self._catch_up(wait_s)
+
+    async def _catch_up(self, poll_s: float) -> bool:
+        """Publish new events. While there are none, wait a few blocks between passes, like an idle block clock."""
+        before = self._follower.tip
+        is_caught_up = await self._follower.catch_up(is_idle=self._is_idle())
+        tip = self._follower.tip
+        if is_caught_up and self._is_idle() and before and tip and tip.number > before.number:
+            block_seconds = (tip.timestamp_s - before.timestamp_s) / (tip.number - before.number)
+            self._next_pass = get_time() + compute_idle_pause(poll_s, block_seconds)
+        return is_caught_up
+
+    def _is_idle(self) -> bool:
+        return get_time() >= max(self._restored_at, self._sink.published_at) + AWAKE_SECONDS

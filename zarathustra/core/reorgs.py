@@ -112,6 +112,11 @@ def extend(view: View, blocks: Iterable[Block]) -> Transition:
     return Transition(_prune_view(kept), tuple(records))
 
 
+def skip(view: View, header: Header) -> View:
+    """Move the tip to a descendant, across blocks without events."""
+    return _prune_view([*view.blocks, Block(header)])
+
+
 def retreat(view: View, newest: Header) -> Transition:
     """Handle a reorg: roll the window of recent blocks back to `newest`, and retract the later events.
 

@@ -4,7 +4,7 @@ from collections.abc import AsyncGenerator, Iterable, Sequence
 
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.derived import derive_bytes
-from zarathustra.chain.events.scan import ScannedSpan
+from zarathustra.chain.events.scan import ScannedSpan, Survey
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import ChainEvent, ProjectClosed, Retracted
 from zarathustra.core.reasons import Reason
@@ -45,6 +45,7 @@ class EventChain:
         self.blocks = [make_block(make_header(0))]
         self.visible: int | None = None  # the number of blocks that a lagging node shows
         self.names_final = True
+        self.unindexed = set[int]()  # blocks that a survey omits
         self._unfinalized = unfinalized
         self._branches = 0
         self._final = 0
@@ -82,6 +83,10 @@ class EventChain:
 
     async def fetch_final(self) -> Header | None:
         return self._shown[min(self.final, len(self._shown) - 1)].header if self.names_final else None
+
+    async def fetch_survey(self, first: BlockNumber, tip: BlockNumber, target: BlockNumber) -> Survey:
+        active = {block.header.number for block in self._shown[first : target + 1] if block.events}
+        return Survey(*await self.fetch_headers([tip, target]), frozenset(active - self.unindexed))
 
     async def fetch_blocks(self, headers: Sequence[Header]) -> Sequence[Block]:
         blocks = [self._shown[header.number] for header in headers]

@@ -16,12 +16,13 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
-from zarathustra.chain.events.scan import ScannedSpan
+from zarathustra.chain.events.scan import ScannedSpan, Survey
 from zarathustra.chain.nodes.rpc import MAX_BATCH
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import (
+    RECENT_BLOCKS,
     Block,
     Checkpoint,
     Header,
@@ -32,6 +33,7 @@ from zarathustra.core.reorgs import (
     finalize,
     jump,
     retreat,
+    skip,
 )
 from zarathustra.core.types import BlockNumber
 
@@ -47,6 +49,7 @@ class BlockSource(Protocol):
     async def fetch_latest(self) -> Header: ...
     async def fetch_final(self) -> Header | None: ...
     async def fetch_headers(self, numbers: Sequence[BlockNumber]) -> Sequence[Header]: ...
+    async def fetch_survey(self, first: BlockNumber, tip: BlockNumber, target: BlockNumber) -> Survey: ...
     async def fetch_blocks(self, headers: Sequence[Header]) -> Sequence[Block]: ...
     def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan, None]: ...
 
@@ -94,8 +97,10 @@ class ChainFollower:
         self._caught_up_at = None
         self._markets = self._list_markets() if checkpoint is None else checkpoint.markets
 
-    async def catch_up(self) -> bool:
+    async def catch_up(self, *, is_idle: bool = False) -> bool:
         """Publish new events, in at most MAX_STEPS steps. Return whether the follower has caught up.
+
+        If events are unlikely (`is_idle`), it first tries to skip the new blocks with one query for all of them.
 
         Raises Retry if the node or the bus fails; call it again in that case. Raises Invalid(DEEP_FORK) if a finalized
         block was reorged; the caller must then stop.
@@ -107,7 +112,8 @@ class ChainFollower:
         self._caught_up_at = None
         goal = await self._fetch_target_blocks(head)
         view = await self._fetch_tracked_blocks(goal)
-        await self._retract_orphans(view, goal)
+        if not (is_idle and await self._skip_empty_blocks(view, goal)):
+            await self._retract_orphans(self._get_tracked_blocks(), goal)
         await self._rewind_for_new_markets()
         steps = await self._backfill(goal)
         is_done = await self._process_unfinalized(goal, MAX_STEPS - steps)
@@ -141,6 +147,29 @@ class ChainFollower:
         view = jump(None, header)
         self._set_tracked_blocks(view)
         return view
+
+    async def _skip_empty_blocks(self, view: View, goal: Goal) -> bool:
+        """Move the tip to the target if there is no new event and no reorg, and return whether that was so.
+
+        No bloom filter vouches for a skipped block, so each query covers the unfinalized ones again. If it finds an
+        event that a node had omitted, the follower goes back to that block.
+        """
+        if not 1 < goal.target - view.tip.number <= RECENT_BLOCKS:
+            return False
+        first = BlockNumber(max(view.anchor.number, view.tip.number - RECENT_BLOCKS) + 1)
+        try:
+            survey = await self._source.fetch_survey(first, view.tip.number, goal.target)
+        except Retry as error:
+            if error.reason is not Reason.RPC_ERROR:
+                raise
+            return False  # some providers allow only very short ranges
+        if new := survey.active - {block.header.number for block in view.blocks if block.events}:
+            earlier = [block.header for block in view.blocks if block.header.number < min(new)]
+            await self._apply_transition(retreat(view, earlier[-1]))
+        elif survey.tip == view.tip:
+            self._set_tracked_blocks(skip(view, survey.target))
+            return True
+        return False
 
     async def _retract_orphans(self, view: View, goal: Goal) -> None:
         """Retract the events of blocks that a reorg removed since the last check.

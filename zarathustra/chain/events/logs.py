@@ -182,6 +182,16 @@ async def fetch_logs_between(
     Raises HistoryPruned if it has no logs for `witness`, a block known to have some. If an event named `expected` must
     be in the range, an empty result raises Retry(RPC_ERROR).
     """
+    asked = build_range_call(log_filter, first, last, expected=expected)
+    checks = [_build_block_exists_call(last), *([] if witness is None else [_build_pruning_probe(witness, first)])]
+    *_, logs = await rpc.call_many([*checks, asked])  # one batch, so that the same node serves all calls
+    return logs  # type: ignore[no-any-return]
+
+
+def build_range_call(
+    log_filter: LogFilter, first: BlockNumber, last: BlockNumber, *, expected: str | None = None
+) -> Call:
+    """Build the `eth_getLogs` call for a range. Batch it with a call that fails if the node lacks block `last`."""
 
     def parse(answer: Any) -> tuple[Log, ...]:
         logs = _parse_logs(answer, log_filter, lambda log: first <= log.block_number <= last)
@@ -190,10 +200,7 @@ async def fetch_logs_between(
         return tuple([log for log in logs if not log.is_removed])
 
     span = {"fromBlock": format_quantity(first), "toBlock": format_quantity(last)}
-    asked = Call("eth_getLogs", ({**log_filter.to_json(), **span},), parse)
-    checks = [_build_block_exists_call(last), *([] if witness is None else [_build_pruning_probe(witness, first)])]
-    *_, logs = await rpc.call_many([*checks, asked])  # one batch, so that the same node serves all calls
-    return logs  # type: ignore[no-any-return]
+    return Call("eth_getLogs", ({**log_filter.to_json(), **span},), parse)
 
 
 def _build_block_exists_call(number: BlockNumber) -> Call:

@@ -21,6 +21,7 @@ from zarathustra.chain.events.logs import (
     Pace,
     SuspectEmptyLogs,
     build_block_call,
+    build_range_call,
     fetch_logs_of_block,
     scan_spans,
 )
@@ -62,6 +63,14 @@ class ScannedSpan(NamedTuple):
     records: tuple[TimedRecord, ...]
 
 
+class Survey(NamedTuple):
+    """One node's headers for a follower's tip and target, and the recent blocks in which it has events."""
+
+    tip: Header
+    target: Header
+    active: frozenset[BlockNumber]
+
+
 class ChainScanner:
     """Reads block headers and the contract events of one deployment, for the indexer.
 
@@ -98,6 +107,12 @@ class ChainScanner:
             if error.reason is not Reason.RPC_ERROR:
                 raise
             return None
+
+    async def fetch_survey(self, first: BlockNumber, tip: BlockNumber, target: BlockNumber) -> Survey:
+        """Find the blocks with events from `first` to `target`, with three calls in one batch."""
+        calls = [*map(self._build_header_call, (target, tip)), build_range_call(self._filter, first, target)]
+        new, old, logs = await self._rpc.call_many(calls)
+        return Survey(old, new, frozenset(log.block_number for log in logs))
 
     async def fetch_blocks(self, headers: Sequence[Header]) -> Sequence[Block]:
         """Fetch the events of these blocks. Raises Retry(RPC_ERROR) if a block was reorged in the meantime."""

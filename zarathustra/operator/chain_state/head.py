@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Final, TypeVar
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.chain.events.window import OVERLAP_BLOCKS
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -27,9 +28,15 @@ LOOKS_WHEN_DUE: Final = 8  # polling is this much faster when a block is due
 AWAKE_SECONDS: Final = 300.0
 IDLE_BLOCKS: Final = 5  # by default, a new task waits six blocks for its confirmed seed
 MAX_IDLE_SECONDS: Final = 60.0  # between polls; well below the timeout of the liveness check
+MAX_IDLE_POLLS: Final = 30  # a short `poll_seconds` shortens the idle pause too
 QUIET_BLOCKS: Final = 50
 
 T = TypeVar("T")
+
+
+def compute_idle_pause(poll_seconds: float, block_seconds: float) -> float:
+    """Return the time between two polls of an idle service."""
+    return max(poll_seconds, min(IDLE_BLOCKS * block_seconds, MAX_IDLE_POLLS * poll_seconds, MAX_IDLE_SECONDS))
 
 
 class BlockClock:
@@ -53,7 +60,7 @@ class BlockClock:
         self._lower_polls = 0
         self._moved = asyncio.Event()  # replaced on each new head
         self._seen_at = deque[float](maxlen=SEEN_HEADS)  # when each recent head was first seen while awake
-        self._block_seconds = 0.0
+        self._block_seconds = ETHEREUM_BLOCK_SECONDS
         self._since = 0.0, self.latest  # the time and block of the last work, or of the last estimate
         self._has_work = asyncio.Event()
         self._awake = asyncio.Event()
@@ -92,6 +99,14 @@ class BlockClock:
         """
         self._has_work.set()
         await self._awake.wait()
+
+    def rest(self) -> None:
+        """Become idle before AWAKE_SECONDS have passed. Only the sole caller of `wake` may do this."""
+        if len(self._seen_at) > 1:
+            self._block_seconds = (self._seen_at[-1] - self._seen_at[0]) / (len(self._seen_at) - 1)
+        self._seen_at.clear()
+        self._has_work.clear()
+        self._awake.clear()
 
     def request_head(self) -> None:
         """Have the next new head announced even if the clock is idle. This suits work that can wait a few blocks."""
@@ -185,7 +200,7 @@ class BlockClock:
     def _choose_idle_pause(self) -> float:
         if self._failure is not None:  # the service is not ready until a poll succeeds
             return self._poll_seconds
-        return max(self._poll_seconds, min(IDLE_BLOCKS * self._block_seconds, MAX_IDLE_SECONDS))
+        return compute_idle_pause(self._poll_seconds, self._block_seconds)
 
     def _choose_pause(self, now_s: float) -> float:
         """Return the time until the next poll."""

@@ -18,6 +18,7 @@ STEP = st.one_of(
     st.tuples(st.just("mine"), st.lists(EVENTS, min_size=1, max_size=9)),
     st.tuples(st.just("reorganise"), st.integers(1, UNFINALIZED), st.lists(EVENTS, min_size=1, max_size=6)),
     st.tuples(st.just("turn")),
+    st.tuples(st.just("idle"), st.integers(0, 4)),
     st.tuples(st.just("crash"), st.integers(0, 8)),
     st.tuples(st.just("lag"), st.integers(1, UNFINALIZED)),
     st.tuples(st.just("bus fails")),
@@ -42,14 +43,16 @@ class World:
     async def take(self, kind: str, *arguments: Any) -> None:
         match kind:
             case "mine":
-                for projects in arguments[0]:
-                    self.chain.mine(projects)
+                self._mine(arguments[0])
             case "reorganise":
                 depth = min(arguments[0], len(self.chain.blocks) - 1 - self.chain.final)
                 if depth > 0:
                     self.chain.reorganise(depth, arguments[1])
             case "turn":
                 await self._turn()
+            case "idle":
+                self._mine([()] * arguments[0])
+                await self._turn(is_idle=True)
             case "crash":
                 self.sink.effects_left = arguments[0]
                 try:
@@ -66,9 +69,13 @@ class World:
                 await self._turn()
                 self.sink.is_reachable = True
 
-    async def _turn(self) -> None:
+    def _mine(self, blocks: Sequence[Sequence[int]]) -> None:
+        for projects in blocks:
+            self.chain.mine(projects)
+
+    async def _turn(self, *, is_idle: bool = False) -> None:
         try:
-            await self._follower.catch_up()
+            await self._follower.catch_up(is_idle=is_idle)
         except Retry:
             return  # as in the service, the next call retries
 

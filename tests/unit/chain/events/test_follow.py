@@ -327,3 +327,18 @@ async def test_blocks_since_a_new_market_was_deployed_are_reread_once(
     for _ in range(2):
         await make_follower(chain, sink).catch_up()
         assert list_projects(sink) == [*range(1, last + 1), *repeated]
+
+
+async def test_event_that_was_omitted_from_a_skipped_block_is_found_at_the_next_pass() -> None:
+    chain, sink, follower = await follow(1, unfinalized=64)
+    for projects in ([], [2], []):
+        chain.mine(projects)
+    chain.unindexed = {3}
+    await follower.catch_up(is_idle=True)
+    assert (list_projects(sink), follower.tip) == ([1], chain.blocks[-1].header)
+
+    chain.unindexed = set()
+    chain.mine()
+    chain.mine()
+    await follower.catch_up(is_idle=True)
+    assert list_projects(sink) == [1, 2]

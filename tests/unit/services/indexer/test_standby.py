@@ -22,6 +22,7 @@ from zarathustra.core.events import ChainEvent
 from zarathustra.core.reorgs import Checkpoint, jump
 from zarathustra.core.reorgs import Header as BlockHeader
 from zarathustra.core.types import Address, Topic
+from zarathustra.operator.chain_state.head import AWAKE_SECONDS, IDLE_BLOCKS
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.records import read_chain_event
 from zarathustra.telemetry.metrics import Metrics
@@ -246,6 +247,32 @@ def test_replica_that_loses_the_lease_goes_to_standby_and_stays_ready() -> None:
                     assert runtime.health.is_ready
                     roles |= set(runtime.health.get_roles().values())
             assert roles == {"active", "standby"}
+            runtime.stop.set()
+            await running
+
+    simulate(play())
+
+
+def test_idle_indexer_skips_several_blocks_at_a_time_until_an_event() -> None:
+    async def play() -> None:
+        fleet, runtime = Fleet(), Runtime("indexer")
+
+        async def count_tips(blocks: int) -> int:
+            tips = set()
+            for _ in range(blocks):
+                fleet.chain.mine()
+                await asyncio.sleep(1)
+                tips.add(count(runtime.metrics, "tip_block"))
+            return len(tips)
+
+        async with fleet.make_consumer() as consumer:
+            running = asyncio.create_task(fleet.make_replica(consumer, None, runtime.metrics).run(runtime, poll_s=0.25))
+            await count_tips(int(AWAKE_SECONDS) + IDLE_BLOCKS)
+            assert await count_tips(4 * IDLE_BLOCKS) in (4, 5)
+            fleet.chain.mine([1])
+            await count_tips(IDLE_BLOCKS + 1)
+            assert fleet.list_events() == [1]
+            assert await count_tips(10) == 10
             runtime.stop.set()
             await running
 

@@ -15,7 +15,8 @@ from zarathustra.core.types import BlockNumber
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
-PAUSE_SECONDS: Final = 10.0  # for each contract call, so that the requests per day do not grow with the network
+PAUSE_SECONDS: Final = 10.0
+CALL_SECONDS: Final = 120.0  # for each contract call, so that the requests per day do not grow with the network
 MAX_TOLD: Final = 10  # differences in one log line
 
 
@@ -43,13 +44,13 @@ class Agreement:
     async def run(self, stop: asyncio.Event) -> None:
         """Keep comparing until the service stops."""
         while not stop.is_set():
-            calls = 1
+            calls = 0
             if self._rpc is not None and self._runtime.health.is_ready:
                 try:
                     calls = await self.compare(self._rpc)
                 except Retry as error:
                     self._runtime.log.info("Comparison waits", reason=error.reason.code, error=str(error))
-            await pause(stop, PAUSE_SECONDS * max(1, calls))
+            await pause(stop, max(PAUSE_SECONDS, calls * (PAUSE_SECONDS if self._suspected else CALL_SECONDS)))
 
     async def compare(self, rpc: Rpc) -> int:
         """Compare one batch of submissions in the portal's database with the chain, and return the number of calls.

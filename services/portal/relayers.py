@@ -95,7 +95,15 @@ class Relayers:
             _Relayer(
                 position,
                 public.rstrip("/"),
-                RelayerClient(url, deployment, True, TIMEOUT_SECONDS, is_internal=url != public, may_wait=False),
+                RelayerClient(
+                    url,
+                    deployment,
+                    True,
+                    TIMEOUT_SECONDS,
+                    is_internal=url != public,
+                    may_wait=False,
+                    accepts_stale=True,
+                ),
             )
             for position, (public, url) in enumerate(urls)
         ]

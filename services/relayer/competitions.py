@@ -6,10 +6,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from services.relayer.policy import Terms
-from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.calls import ViewCall, build_header_call, fetch_code, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.events.search import EventSearch
-from zarathustra.chain.holdout import HoldoutReader, require_holdout
+from zarathustra.chain.holdout import CLAIMS_PER_CALL, HoldoutReader, require_holdout
 from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.gathering import BatchingRpc
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.wallets import rejects_signature, validate_receiver
@@ -70,6 +72,7 @@ class Competitions:
     """The relayer's view of the chain. A competition is read once per block, however many requests it gets."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment, artefacts: ArtefactReader, terms: Terms) -> None:
+        rpc = BatchingRpc(rpc)  # the steps of a round read the same state at the same time
         self.deployment = deployment
         self.artefacts = artefacts
         self.terms = terms
@@ -88,6 +91,12 @@ class Competitions:
     async def fetch_head(self) -> Header:
         return await fetch_head(self._rpc)
 
+    async def fetch_has_changed(self, first: BlockNumber, blocks: Sequence[tuple[BlockNumber, BlockHash]]) -> bool:
+        """Return whether a contract has had an event since block `first`, or a reorg has removed any of `blocks`."""
+        headers = await self._rpc.call_many([build_header_call(number) for number, _ in blocks])
+        is_reorg = [header and header.block_hash for header in headers] != [block_hash for _, block_hash in blocks]
+        return is_reorg or await fetch_has_events(self._rpc, self.deployment, first)
+
     async def fetch(self, project_id: ProjectId, head: Header | None = None) -> Snapshot:
         """Return a competition at the latest block. Raises Invalid(NOT_FOUND) if the project is not one."""
         head, known = head or await self.fetch_head(), self._snapshots.get(project_id)
@@ -97,7 +106,9 @@ class Competitions:
         if competition.phase is Phase.NONE:
             raise Invalid(Reason.NOT_FOUND, f"project {project_id} is not a competition")
         project = await self.market.fetch_project(project_id)
-        claims = dict(enumerate(await self.holdout.fetch_claims(project_id), 1)) if competition.claims else {}
+        claims: dict[int, Claim] = {}
+        for first in range(1, competition.claims + 1, CLAIMS_PER_CALL):
+            claims.update(enumerate(await self.holdout.fetch_claim_page(project_id, first, CLAIMS_PER_CALL), first))
         if len(claims) < competition.claims:
             raise Retry(Reason.RPC_ERROR, "the node does not know all claims yet")
         has_payer_claims = self.deployment.get_release(project_id).has_payer_claims

@@ -9,6 +9,7 @@ from typing import Final
 from services.relayer.competitions import Competitions, Snapshot
 from services.relayer.database import Database
 from services.relayer.policy import Purpose, decline
+from services.relayer.rounds import Rounds
 from services.relayer.settings import Settings
 from services.relayer.wallet import DAY, Wallet
 from zarathustra.chain.holdout import require_holdout
@@ -33,13 +34,14 @@ ReceiveModel = Callable[[int, Reserve], AbstractAsyncContextManager[bytes]]
 
 @dataclass(frozen=True)
 class Context:
-    """The relayer's settings, database, chain reader and account."""
+    """The relayer's settings, database, chain reader, account and schedule."""
 
     settings: Settings
     runtime: Runtime
     database: Database
     chain: Competitions
     wallet: Wallet
+    rounds: Rounds
 
     @property
     def digests(self) -> Digests:
@@ -101,13 +103,16 @@ class Context:
         """Run a step for each competition, so that a failure or delay in one does not hold up the others."""
         if not projects:
             return
+        current = self.rounds.current
         slots, head = asyncio.Semaphore(MAX_CONCURRENT), await self.chain.fetch_head()
 
         async def run(project_id: ProjectId) -> None:
             try:
                 async with slots:
-                    await step(await self.chain.fetch(project_id, head))
+                    current.watch(snapshot := await self.chain.fetch(project_id, head))
+                    await step(snapshot)
             except ZarathustraError as error:
+                current.has_failed = True
                 self.runtime.log.warning("Step failed", step=step.__name__, project_id=project_id, error=str(error))
 
         await asyncio.gather(*map(run, projects))

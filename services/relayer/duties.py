@@ -110,6 +110,7 @@ class Duties:
 
     async def _support(self, snapshot: Snapshot) -> None:
         """Keep a revealed claim from failing. Its author may have revealed it first, without uploading the model."""
+        self._context.rounds.current.end_by(snapshot.block + min(RESTORE_BLOCKS, snapshot.params.attempt_blocks // 2))
         try:
             await self._upload_if_due(snapshot, self._require_model(snapshot), MAX_UPLOAD_SECONDS)
         finally:

@@ -121,6 +121,8 @@ class Api:
         )
 
     async def on_offer(self, request: web.Request) -> web.Response:
+        if _accepts_stale(request):
+            return await self._respond_cached("offer", await self._fetch(request), self._relayer.fetch_offer)
         return _respond(await self._relayer.fetch_offer(await self._fetch(request)))
 
     async def on_quote(self, request: web.Request) -> web.Response:
@@ -313,6 +315,8 @@ class Api:
         text = request.match_info["project"]
         if not (text.isascii() and text.isdigit() and len(text) <= len(str(MAX_PROJECT))):
             raise Invalid(Reason.NOT_FOUND, "the project id must be a number")
+        if _accepts_stale(request):
+            return await self._context.rounds.fetch_recent(ProjectId(int(text)))
         return await self._context.chain.fetch(ProjectId(int(text)))
 
     async def _fetch_unlisted(self, request: web.Request) -> Snapshot:
@@ -411,6 +415,11 @@ def _read_header(kind: type[T], request: web.Request) -> T:
     if messages.MESSAGE_HEADER not in request.headers:
         raise Invalid(Reason.BAD_JSON, f"the header {messages.MESSAGE_HEADER} is missing")
     return decode(kind, request.headers[messages.MESSAGE_HEADER])
+
+
+def _accepts_stale(request: web.Request) -> bool:
+    """Return whether a client that polls, such as a portal, accepts the chain's state as of the current round."""
+    return request.method == "GET" and request.headers.get("Cache-Control") == "max-stale"
 
 
 def _parse_account(request: web.Request) -> Address:

@@ -3,7 +3,6 @@
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
-from itertools import count
 from typing import Final
 
 from services.relayer.announcements import Announcements
@@ -15,7 +14,6 @@ from services.relayer.context import Context
 from services.relayer.counting import Counting
 from services.relayer.duties import Duties, Upload
 from services.relayer.histories import Histories
-from services.relayer.idle import IdleCheck
 from services.relayer.intake import Intake
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.lending import Lender
@@ -38,12 +36,12 @@ from zarathustra.core.types import Address
 from zarathustra.operator.assessment import Evaluate
 from zarathustra.relaying.responses import Entry, EntryState, Offer
 from zarathustra.runtime.lifecycle import Job
-from zarathustra.runtime.stopping import pause
+from zarathustra.runtime.stopping import cancel_on_stop, pause
 from zarathustra.system.http_client import HttpClient
 
 Step = Callable[[], Awaitable[None]]
 
-MIN_PAUSE_SECONDS: Final = 0.01
+LOCAL_STEPS: Final = ("messages", "takedowns")  # these do not read the chain, so they wait for no round
 POLLS_BETWEEN: Final = {"gauges": 30, "announcements": 30}  # these read the chain, and are not urgent
 
 
@@ -60,7 +58,6 @@ class Relayer:
         send_mail: SendMail | None,
     ) -> None:
         self.context = context
-        self.idle = IdleCheck(context)
         self.bonds = Bonds(context)
         self.bookings = Bookings(context)
         self.payments = Payments(context, self.bonds, self.bookings)
@@ -120,19 +117,23 @@ class Relayer:
 
     def build_jobs(self) -> dict[str, Job]:
         """Build one loop for each step, so that a slow model or mail server cannot delay a reveal."""
-        return {name: partial(self._repeat, name, step) for name, step in self.steps.items()}
+        rounds, stop = self.context.rounds, self.context.runtime.stop
+        jobs: dict[str, Job] = {name: partial(self._repeat, name, step) for name, step in self.steps.items()}
+        return jobs | {"clock": partial(rounds.clock.run, stop), "rounds": partial(cancel_on_stop, rounds.run, stop)}
 
     async def _repeat(self, name: str, step: Step) -> None:
-        runtime, polls = self.context.runtime, POLLS_BETWEEN.get(name, 1)
+        runtime, rounds = self.context.runtime, self.context.rounds
         while not runtime.stop.is_set():
+            current = rounds.current
             try:
                 await step()
             except Retry as error:
+                current.has_failed = True
                 runtime.log.warning("Step failed", step=name, error=str(error))
-            for waited in count(polls, polls):
-                await pause(runtime.stop, max(MIN_PAUSE_SECONDS, polls * self.context.settings.poll_seconds))
-                if runtime.stop.is_set() or not self.idle.may_skip(waited):
-                    break
+            if name in LOCAL_STEPS or name in POLLS_BETWEEN:
+                await pause(runtime.stop, POLLS_BETWEEN.get(name, 1) * rounds.poll_seconds)
+            if name not in LOCAL_STEPS:
+                await cancel_on_stop(current.ended.wait, runtime.stop)
 
 
 class _Gauges:

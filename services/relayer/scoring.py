@@ -91,6 +91,7 @@ class Scorer:
                 await self._take_turn(due[queue], queue, is_crowded=len({one.project for one in due}) > MAX_LOADED)
             except ZarathustraError as error:
                 retry_at[queue] = clock() + max(MIN_BACKOFF_SECONDS, BACKOFF_FACTOR * (clock() - start))
+                self._context.rounds.current.has_failed = True
                 self._context.runtime.log.warning("Scoring failed", project_id=queue.project, error=str(error))
             shares.charge(share, (clock() - start) / weights[share])
             members[share].charge(queue, clock() - start)

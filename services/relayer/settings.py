@@ -75,7 +75,7 @@ class Settings(DenylistSettings):
     client_address_header: str | None = setting(
         "header in which your reverse proxy passes the client's IP address", default=None
     )
-    poll_seconds: float = setting("interval between looks at the chain", default=2.0)
+    poll_seconds: float = setting("interval between polls for the chain head while there is work", default=2.0)
     log_level: str = setting("minimum log level", default="INFO")
 
     def list_contradictions(self) -> list[str]:

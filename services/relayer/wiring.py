@@ -15,10 +15,10 @@ from services.relayer.duties import Upload
 from services.relayer.handlers import Api, build_middleware
 from services.relayer.policy import Terms, TokenLimits
 from services.relayer.relayer import Relayer
+from services.relayer.rounds import Rounds
 from services.relayer.settings import Settings
 from services.relayer.subscriptions import SendMail
 from services.relayer.wallet import Wallet
-from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -78,7 +78,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         clients = Clients(artefacts, evaluator.evaluate, partial(upload_model, pool, settings), send_mail)
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))
         # The evaluator is not probed: without it, the relayer can still register entries and keep its leaderboards.
-        probes = {"chain": Probe(partial(fetch_head, rpc), Reason.RPC_UNREACHABLE)}
+        probes = {"chain": Probe(relayer.context.rounds.clock.probe, Reason.RPC_UNREACHABLE)}
         jobs = {**relayer.build_jobs(), "probes": lambda: run_probe_loop(probes, runtime)}
         routes, limit = Api(relayer).build_routes(), compute_max_connections()
         await serve(
@@ -110,7 +110,8 @@ async def open_relayer(
             poll_seconds=min(settings.poll_seconds, MAX_SENDER_POLL_SECONDS),
         )
         async with open_webhook_session(settings.webhook_networks) as webhooks:
-            context = Context(settings, runtime, database, chain, wallet)
+            rounds = Rounds(chain, database, runtime, poll_seconds=settings.poll_seconds)
+            context = Context(settings, runtime, database, chain, wallet, rounds)
             yield Relayer(
                 context,
                 evaluate=clients.evaluate,

@@ -79,6 +79,7 @@ class RelayerClient:
     timeout_seconds: float = TIMEOUT_SECONDS
     is_internal: bool = False  # the URL is an internal one from our own settings, so it may lead to a private address
     may_wait: bool = True  # for the end of a rate limit
+    accepts_stale: bool = False  # lets the relayer respond from its last read of the chain, for clients that poll
 
     async def fetch_info(self) -> RelayerInfo:
         """Return the relayer's address and its competitions. Raises Invalid(RELAYER_DECLINED) on another chain."""
@@ -198,7 +199,7 @@ class RelayerClient:
         """Send a request. A large `body` goes block by block."""
         downloaded = 0 if max_bytes == MAX_JSON_BYTES else max_bytes
         seconds = self.timeout_seconds + compute_body_seconds(len(body)) + downloaded / BYTES_PER_SECOND
-        path, headers = f"/v1/{path}", {MESSAGE_HEADER: header} if header else {}
+        path, headers = f"/v1/{path}", self._build_headers(header)
         timeouts = Timeouts(stall=max(STALL_SECONDS, self.timeout_seconds))
         async with HttpClient(timeouts, guard=None if self.is_internal else AddressGuard(self.may_be_local)) as http:
             send = partial(self._send, http, max_bytes)
@@ -213,6 +214,10 @@ class RelayerClient:
         if response.status != 200:
             raise self._parse_error(response.status, response.body)
         return response.body
+
+    def _build_headers(self, message: str) -> dict[str, str]:
+        headers = {MESSAGE_HEADER: message} if message else {}
+        return headers | {"Cache-Control": "max-stale"} if self.accepts_stale else headers
 
     async def _send(
         self, http: HttpClient, max_bytes: int, method: str, path: str, **options: Unpack[Options]

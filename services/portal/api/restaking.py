@@ -19,7 +19,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, OperatorId
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
-PAUSE_SECONDS: Final = 60.0
+PAUSE_SECONDS: Final = 600.0  # RPC providers charge for each request, and votes follow stake only once per epoch
 
 
 class RestakingReader:

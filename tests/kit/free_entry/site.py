@@ -23,7 +23,6 @@ from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.messages import MESSAGE_HEADER
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.ecdsa import compute_address
@@ -39,7 +38,7 @@ class _SocketClient(RelayerClient):
     """A client on a Unix socket. Unlike TCP, that delivers at once, so simulated time never overtakes a request."""
 
     async def request(self, method: str, path: str, *, body: bytes = b"", header: str = "", **_limits: int) -> bytes:
-        headers = {MESSAGE_HEADER: header} if header else {}
+        headers = self._build_headers(header)
         try:
             async with (
                 aiohttp.ClientSession(connector=aiohttp.UnixConnector(self.url)) as session,
@@ -86,6 +85,10 @@ class Site:
         await runner.setup()
         self._stack.push_async_callback(runner.cleanup)
         await web.UnixSite(runner, self.client.url).start()
+
+    def start_jobs(self) -> None:
+        """Let the relayer schedule its own steps, instead of `work`."""
+        self._tasks = {name: asyncio.create_task(job()) for name, job in self.relayer.build_jobs().items()}
 
     async def kill(self) -> None:
         self.relayer = None

@@ -3,11 +3,14 @@
 call ─┐
 call ─┼─ same event loop iteration ─▶ one batch request ─▶ each caller gets its own results
 call ─┘                                      ╰─ on failure, each caller retries alone and gets its own error
+
+Identical calls in one batch are sent once. Nothing is cached: a call never joins a request that has already left.
 """
 
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Final
 
 from zarathustra.chain.nodes.answers import Call, Parse, keep
@@ -55,12 +58,25 @@ class BatchingRpc(Rpc):
             return await self._rpc.call_many(calls)
 
         if batch.answering is None:
-            batch.answering = asyncio.create_task(self._rpc.call_many(batch.calls))
+            batch.answering = asyncio.create_task(self._call_distinct(batch.calls))
             batch.answering.add_done_callback(_retrieve_exception)
         await asyncio.wait({batch.answering})  # unlike a plain await, a cancelled caller does not cancel the task
         if isinstance(batch.answering.exception(), ZarathustraError):
             return await self._rpc.call_many(calls)
         return batch.answering.result()[first : first + len(calls)]
+
+    async def _call_distinct(self, calls: Sequence[Call]) -> list[Any]:
+        groups: dict[str, list[Call]] = {}
+        keys = [repr((call.method, call.params)) for call in calls]
+        for key, call in zip(keys, calls, strict=True):
+            groups.setdefault(key, []).append(call)
+        merged = [group[0]._replace(parse=partial(_parse_for_each, group)) for group in groups.values()]
+        results = dict(zip(groups, map(iter, await self._rpc.call_many(merged)), strict=True))
+        return [next(results[key]) for key in keys]
+
+
+def _parse_for_each(calls: Sequence[Call], response: Any) -> list[Any]:
+    return [call.parse(response) for call in calls]
 
 
 def _retrieve_exception(answering: "asyncio.Future[list[Any]]") -> None:

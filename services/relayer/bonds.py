@@ -18,7 +18,7 @@ from services.relayer.wallet import DAY, Funds
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.competition import Claim, ClaimStatus
 from zarathustra.core.errors import Retry
-from zarathustra.core.gas_costs import CLAIM, RELAYER_DUTIES, GasUse
+from zarathustra.core.gas_costs import CLAIM, FOREIGN_GAS_CAP, RELAYER_DUTIES, GasUse
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 
@@ -104,11 +104,15 @@ class Bonds:
         gas = compute_gas_reserve(count, funds.schedule, price=funds.price, max_price=spike)
         return funds.balance - self._sum_promised(COIN) - gas
 
-    async def is_short_of_gas(self) -> bool:
-        """Return whether one more claim would spend ETH that the promised bonds and essential transactions need."""
+    async def fetch_gas_cap(self, allowance: GasUse) -> GasUse:
+        """Return the cap for a call that can run an entrant's code. Reserves cover only the call's own allowance."""
+        return allowance if await self.is_short_of_gas(FOREIGN_GAS_CAP) else FOREIGN_GAS_CAP
+
+    async def is_short_of_gas(self, gas: GasUse = CLAIM) -> bool:
+        """Return whether one more call would spend ETH that the promised bonds and essential transactions need."""
         funds, count = await self._wallet.fetch_funds(), sum(one.reserved > 0 for one in self._list_recent())
         essential = count * self._compute_reserve(funds)
-        return funds.balance - self._sum_promised(COIN) - essential < funds.compute_cost(CLAIM)
+        return funds.balance - self._sum_promised(COIN) - essential < funds.compute_cost(gas)
 
     async def require_affordable(self, snapshot: Snapshot, gas: GasUse, fee: int = 0) -> None:
         """Raise Retry(LOW_BALANCE) if a competition has used up its own reserve, and would now spend another's.

@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from services.relayer.bonds import SHORT_OF_GAS, Bonds
@@ -104,11 +105,13 @@ class Lender:
         """Send a claim. If its author makes it fail, postpone it, so that the next model gets the bond."""
         model = plan.model
         reverted = self._reverted.get(model.project) or 0
-        if reverted >= MAX_REVERTED and await self._chain.runs_code_of(snapshot, model.account):
+        runs_code = await self._chain.runs_code_of(snapshot, model.account)
+        if runs_code and reverted >= (1 if await self._bonds.is_short_of_gas() else MAX_REVERTED):
             self._models.postpone(snapshot, model, "its author is a smart account, and too many such claims failed")
             return
+        cap = await self._bonds.fetch_gas_cap(gas_costs.CLAIM) if runs_code else gas_costs.FOREIGN_GAS_CAP
         try:
-            await self._send(snapshot, plan)
+            await self._send(snapshot, plan, cap)
         except Retry as error:
             if error.reason is not Reason.RPC_TIMEOUT:  # otherwise the claim may be pending
                 self._models.set_delay_reason(model, f"the relayer cannot send the claim for now: {error.reason.short}")
@@ -126,16 +129,17 @@ class Lender:
             loan = self._bonds.get_loan(snapshot)
             self._bonds.save(replace(loan, claims_sent=loan.claims_sent + 1, claimed_at=snapshot.now))
 
-    async def _send(self, snapshot: Snapshot, plan: Plan) -> None:
+    async def _send(self, snapshot: Snapshot, plan: Plan, cap: gas_costs.GasUse) -> None:
         project_id, params, model, wallet = snapshot.project_id, snapshot.params, plan.model, self._wallet
         holdout = require_holdout(self._chain.deployment, project_id)
         entry = model.account, model.commitment, model.gain, model.min_gain, model.signature
         await self._bonds.require_affordable(snapshot, gas_costs.CLAIM)
+        send = partial(wallet.send, project_id, Purpose.PRIZE, holdout, cap=cap)
         if plan.moved:
-            await wallet.send(project_id, Purpose.PRIZE, holdout, "moveClaim", project_id, plan.moved, *entry)
+            await send("moveClaim", project_id, plan.moved, *entry)
             return
         value = await wallet.prepare_payment(project_id, Purpose.PRIZE, params.token, holdout.address, params.bond)
-        await wallet.send(project_id, Purpose.PRIZE, holdout, "claimFor", project_id, *entry, value=value)
+        await send("claimFor", project_id, *entry, value=value)
 
 
 def _is_claimable(snapshot: Snapshot, model: Model) -> bool:

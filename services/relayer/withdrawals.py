@@ -155,10 +155,12 @@ class Withdrawals:
                 return
             holdout, name = require_holdout(self._chain.deployment, project_id), f"{project_id} {account.hex()}"
             arguments = project_id, account, payee.address, payee.sequence, request.signature
-            quota = self._essential_changes if is_short and sequence else self._payee_quota
+            runs_code = await self._chain.runs_code_of(snapshot, account)  # which could make every attempt fail
+            quota = self._essential_changes if is_short and (sequence or runs_code) else self._payee_quota
             quota.validate(name, 1)
+            cap = await self._bonds.fetch_gas_cap(gas_costs.PAYOUT) if runs_code else gas_costs.FOREIGN_GAS_CAP
             try:
-                await wallet.send(project_id, Purpose.PRIZE, holdout, "setPayee", *arguments)
+                await wallet.send(project_id, Purpose.PRIZE, holdout, "setPayee", *arguments, cap=cap)
             except Invalid as error:
                 quota.take(name, int(bool(error.details["was_sent"])))
                 raise
@@ -241,8 +243,9 @@ class Withdrawals:
     async def _send(self, snapshot: Snapshot, function: str, account: Address, *more: object) -> Transfer:
         project_id, token = snapshot.project_id, snapshot.params.token
         market = self._chain.deployment.get_market(project_id)
+        cap = await self._bonds.fetch_gas_cap(gas_costs.PAYOUT) if token == COIN else gas_costs.FOREIGN_GAS_CAP
         try:
-            await self._context.wallet.send(project_id, Purpose.PRIZE, market, function, account, token, *more)
+            await self._context.wallet.send(project_id, Purpose.PRIZE, market, function, account, token, *more, cap=cap)
         except Invalid as error:
             was_sent = bool(error.details["was_sent"])
             if not await self._chain.fetch_credit(snapshot, account):  # somebody else was first

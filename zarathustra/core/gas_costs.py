@@ -41,6 +41,7 @@ FIRST_CHOICE: Final = GasUse(160_000, slots=6)
 AVERAGE_CHOICE: Final = GasUse(90_000, slots=2)
 CLAIM: Final = GasUse(190_000, slots=12)  # a competition's first, with a token's approval
 TURN: Final = GasUse(300_000, slots=10)  # entering and revealing
+PAYOUT: Final = GasUse(150_000, slots=3, accounts=1)  # naming a payee, or sending a prize to an ordinary wallet
 EXTENSION: Final = GasUse(160_000, slots=4)
 # One competition's claims, moves, payees, reveal, refunds and payout. Half is enough for one claim and one move.
 RELAYER_DUTIES: Final = GasUse(950_000, slots=70)

@@ -14,9 +14,9 @@ from services.relayer.context import Context, DailyQuota
 from services.relayer.counting import Counting
 from services.relayer.leaderboards import UPLOADS_PER_ROW
 from services.relayer.models import Models
-from services.relayer.names import validate_time
 from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
+from services.relayer.revisions import Revision, replacing
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
@@ -66,13 +66,13 @@ class Histories:
             await self._admit(snapshot, request)
         known = self._find_note(project_id, request)
         earlier = decode(NoteRequest, known["request"]) if known else request
-        validate_time(request.time, earlier.time, self._context.now)
         file_hash = known["file_hash"] if known and not any(request.file_hash) else request.file_hash
         values = file_hash, encode(request if request.text else earlier)
         if known and values == (known["file_hash"], known["request"]):  # a replay must not use up the author's quota
             return
-        self._quota.take(snapshot.name_quota(account, client))
-        with self._database.transaction():
+        revisions = Revision(earlier.text, earlier.time), Revision(request.text or earlier.text, request.time)
+        with replacing(self._context, f"note {project_id} {account.hex()} {request.commitments[0].hex()}", *revisions):
+            self._quota.take(snapshot.name_quota(account, client))
             self._database.track(project_id)
             self._database.write(
                 "INSERT INTO notes VALUES (?, ?, ?, ?, ?, ?)"

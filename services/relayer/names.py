@@ -4,6 +4,7 @@ from typing import Final
 
 from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import decline
+from services.relayer.revisions import Revision, read_revision, replacing
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
@@ -22,7 +23,6 @@ MAX_NAMES: Final = 30_000
 MAX_OPEN_NAMES: Final = 10_000
 MAX_TEAMS: Final = 5_000
 MAX_OPEN_TEAMS: Final = 1_000
-MAX_CLOCK_SKEW: Final = 86_400
 
 
 class DisplayNames:
@@ -38,28 +38,32 @@ class DisplayNames:
         account, normalized = request.account, normalize_name(request.name) or None
         validate_name(request.name)
         require_signer(account, self._context.digests.name(request.name, request.time), request.signature)
-        latest = self._database.read_value("SELECT time FROM names WHERE account = ?", account)
-        validate_time(request.time, latest, self._context.now)
+        known = read_revision(self._context, "SELECT name, time FROM names WHERE account = ?", account)
+        if known == (new := Revision(request.name, request.time)):  # a replay must not use up the author's quota
+            return
         if self._database.read_row("SELECT 1 FROM names WHERE normalized = ? AND account != ?", normalized, account):
             raise Invalid(Reason.BAD_ARGUMENT, f"the name {request.name} is taken")
         limit = MAX_NAMES if self._database.is_entrant(account) else MAX_OPEN_NAMES
-        if latest is None and self._database.read_value("SELECT count(*) FROM names") >= limit:
+        if known is None and self._database.read_value("SELECT count(*) FROM names") >= limit:
             raise decline("the relayer takes no more names")
-        self._take_quota(request.account, client)
-        values = account, request.name, normalized, request.time, request.signature
-        self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
+        with replacing(self._context, f"name {account.hex()}", known, new):
+            self._take_quota(account, client)
+            values = account, request.name, normalized, request.time, request.signature
+            self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
 
     def accept_team(self, request: TeamRequest, client: str) -> None:
         """Set or remove the names of the people who share an account. Raises Invalid if they are malformed."""
         validate_members(request.names)
         require_signer(request.account, self._context.digests.team(request.members, request.time), request.signature)
-        latest = self._database.read_value("SELECT time FROM teams WHERE account = ?", request.account)
-        validate_time(request.time, latest, self._context.now)
+        known = read_revision(self._context, "SELECT members, time FROM teams WHERE account = ?", request.account)
+        if known == (new := Revision(request.members, request.time)):
+            return
         limit = MAX_TEAMS if self._database.is_entrant(request.account) else MAX_OPEN_TEAMS
-        if latest is None and self._database.read_value("SELECT count(*) FROM teams") >= limit:
+        if known is None and self._database.read_value("SELECT count(*) FROM teams") >= limit:
             raise decline("the relayer takes no more teams")
-        self._take_quota(request.account, client)
-        self._database.write("INSERT OR REPLACE INTO teams VALUES (?, ?, ?, ?)", *vars(request).values())
+        with replacing(self._context, f"team {request.account.hex()}", known, new):
+            self._take_quota(request.account, client)
+            self._database.write("INSERT OR REPLACE INTO teams VALUES (?, ?, ?, ?)", *vars(request).values())
 
     def _take_quota(self, account: Address, client: str) -> None:
         """Count a request. An invited account has its own quota, because a class shares an IP address."""
@@ -72,11 +76,3 @@ class DisplayNames:
     def list_names(self) -> Names:
         rows = self._database.read("SELECT account, name, time, signature FROM names WHERE name != ''")
         return Names(tuple(NameRequest(*row) for row in rows))
-
-
-def validate_time(time: int, latest: int | None, now: int) -> None:
-    """Raise Invalid(BAD_ARGUMENT) for a replay of an older message, or a time that would block the next ones."""
-    if abs(time - now) > MAX_CLOCK_SKEW:
-        raise Invalid(Reason.BAD_ARGUMENT, "the message's time is more than a day off: check your clock")
-    if latest is not None and time < latest:
-        raise Invalid(Reason.BAD_ARGUMENT, "the account has signed a later message")

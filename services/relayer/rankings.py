@@ -6,8 +6,8 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.models import Models
-from services.relayer.names import validate_time
 from services.relayer.policy import decline
+from services.relayer.revisions import Revision, read_revision, replacing
 from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
@@ -64,11 +64,13 @@ class Rankings:
         is_entrant = self._database.read_row("SELECT 1 FROM entrants WHERE project = ? AND account = ?", *key)
         if not is_entrant and snapshot.winner != request.account:
             raise Invalid(Reason.NOT_FOUND, "the account has neither won nor used this relayer in the competition")
-        latest = self._database.read_value("SELECT time FROM code_links WHERE project = ? AND account = ?", *key)
-        validate_time(request.time, latest, self._context.now)
-        self._quota.take(snapshot.name_quota(request.account, client))
-        values = request.url, request.time, request.signature
-        self._database.write("INSERT OR REPLACE INTO code_links VALUES (?, ?, ?, ?, ?)", *key, *values)
+        known = read_revision(self._context, "SELECT url, time FROM code_links WHERE project = ? AND account = ?", *key)
+        if known == (new := Revision(request.url, request.time)):  # a replay must not use up the author's quota
+            return
+        with replacing(self._context, f"code {key[0]} {key[1].hex()}", known, new):
+            self._quota.take(snapshot.name_quota(request.account, client))
+            values = *key, *new, request.signature
+            self._database.write("INSERT OR REPLACE INTO code_links VALUES (?, ?, ?, ?, ?)", *values)
 
     async def fetch_ranking(self, snapshot: Snapshot, *, with_private: bool = False) -> Ranking:
         """Rank everybody who has used the relayer or made a claim. Raises Invalid(WRONG_PHASE) before the release.

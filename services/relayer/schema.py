@@ -76,6 +76,7 @@ CREATE TABLE IF NOT EXISTS teams (
 CREATE TABLE IF NOT EXISTS subscriptions (
     account BLOB PRIMARY KEY, target TEXT NOT NULL, time INTEGER NOT NULL, secret TEXT NOT NULL UNIQUE,
     is_confirmed INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS superseded (time INTEGER, text_hash BLOB, PRIMARY KEY (time, text_hash));
 CREATE TABLE IF NOT EXISTS outbox (
     account BLOB, project INTEGER, kind TEXT, data TEXT NOT NULL, attempts INTEGER NOT NULL DEFAULT 0, due INTEGER,
     PRIMARY KEY (account, project, kind));

@@ -16,8 +16,8 @@ from urllib.parse import urlsplit
 
 from services.relayer.context import Context, DailyQuota
 from services.relayer.hosts import Hosts
-from services.relayer.names import validate_time
 from services.relayer.policy import decline
+from services.relayer.revisions import Revision, replacing
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.keccak import keccak
@@ -67,13 +67,19 @@ class Subscriptions:
         require_signer(account, self._context.digests.subscription(target, request.time), request.signature)
         is_host = await self._hosts.track(account)
         known = self._database.read_row("SELECT * FROM subscriptions WHERE account = ?", account)
-        validate_time(request.time, known["time"] if known else None, self._context.now)
         if not (is_host or self._database.is_entrant(account) or (known and not target)):
             raise decline("the relayer sends messages only to its entrants, and to the hosts that it serves")
         is_email = bool(target) and self._validate_target(target)
-        if known and known["target"] == target and (known["is_confirmed"] or known["time"] == request.time):
-            return _describe(known["secret"], is_confirmed=known["is_confirmed"] or not target)
-        self._clients.take(client)
+        earlier = Revision(known["target"], known["time"]) if known else None
+        with replacing(self._context, f"subscription {account.hex()}", earlier, Revision(target, request.time)):
+            if known and known["target"] == target and (known["is_confirmed"] or known["time"] == request.time):
+                self._database.write("UPDATE subscriptions SET time = ? WHERE account = ?", request.time, account)
+                return _describe(known["secret"], is_confirmed=known["is_confirmed"] or not target)
+            self._clients.take(client)
+            return self._save(request, is_email=is_email)
+
+    def _save(self, request: SubscriptionRequest, *, is_email: bool) -> Subscribed:
+        account, target = request.account, request.target
         if is_email:
             self._mailboxes.take(re.sub(r"\+[^@]*|\.", "", target.lower()))
             self._all_mail.take("all")
@@ -81,15 +87,12 @@ class Subscriptions:
         secret = (
             SECRET_PREFIX + base64.b64encode(secrets.token_bytes(32)).decode() if is_webhook else secrets.token_hex(24)
         )
-        with self._database.transaction():
-            values = account, target, request.time, secret, is_webhook
-            self._database.write("INSERT OR REPLACE INTO subscriptions VALUES (?, ?, ?, ?, ?)", *values)
-            self._database.write("DELETE FROM outbox WHERE account = ? AND kind = ?", account, CONFIRMATION)
-            if is_email:
-                text = (
-                    f"Somebody asked for news about the competitions of the account 0x{account.hex()} at this address."
-                )
-                self.enqueue(account, NO_PROJECT, CONFIRMATION, {"subject": "Confirm your address", "text": text})
+        values = account, target, request.time, secret, is_webhook
+        self._database.write("INSERT OR REPLACE INTO subscriptions VALUES (?, ?, ?, ?, ?)", *values)
+        self._database.write("DELETE FROM outbox WHERE account = ? AND kind = ?", account, CONFIRMATION)
+        if is_email:
+            text = f"Somebody asked for news about the competitions of the account 0x{account.hex()} at this address."
+            self.enqueue(account, NO_PROJECT, CONFIRMATION, {"subject": "Confirm your address", "text": text})
         return _describe(secret, is_confirmed=not is_email)
 
     def _validate_target(self, target: str) -> bool:

@@ -2,7 +2,7 @@
 
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
-from services.relayer.names import validate_time
+from services.relayer.revisions import Revision, read_revision, replacing
 from services.relayer.takedown import Takedowns
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -25,11 +25,10 @@ class WriteUps:
         request.validate(self._context.digests, project_id, snapshot.winner)
         self._context.require_served(snapshot)
         await self._takedowns.validate_file(request.text.encode())
-        latest = self._database.read_value("SELECT time FROM write_ups WHERE project = ?", project_id)
-        validate_time(request.time, latest, self._context.now)
-        self._quota.take(client)
+        known = read_revision(self._context, "SELECT text, time FROM write_ups WHERE project = ?", project_id)
         values = request.account, request.text, request.time, request.signature
-        with self._database.transaction():
+        with replacing(self._context, f"write-up {project_id}", known, Revision(request.text, request.time)):
+            self._quota.take(client)
             self._database.track(project_id)  # portals ask only about the competitions that the relayer lists
             self._database.write("INSERT OR REPLACE INTO write_ups VALUES (?, ?, ?, ?, ?)", project_id, *values)
 

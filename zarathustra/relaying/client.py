@@ -28,6 +28,7 @@ from zarathustra.relaying.messages import MAX_NAME, MESSAGE_HEADER, Digests, req
 from zarathustra.relaying.public_split import PublicSplit
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import (
+    LATER_MESSAGE,
     PROTOCOL,
     AccountStatus,
     Baseline,
@@ -55,6 +56,7 @@ BYTES_PER_SECOND: Final = 1 << 17  # the relayer aborts slower downloads
 MAX_DETAIL: Final = 400  # characters of the relayer's text
 WITHDRAWAL_SECONDS: Final = 365 * 86_400  # a withdrawal may be signed long before the prize is paid
 RATE_LIMIT_DELAYS: Final = (1, 4, 15, 20, 25)  # seconds; together they outlast the window of a minute
+MAX_POSTDATING: Final = 3  # seconds
 
 Sign = Callable[[Digest], EcdsaSignature]
 
@@ -176,10 +178,7 @@ class RelayerClient:
             content = await self.request(method, path, body=file, header=encode(message))
         else:
             content = await self.request(method, path, body=b"" if message is None else encode(message).encode())
-        try:
-            return decode(kind, content)
-        except Invalid as error:
-            raise Retry(Reason.RELAYER_FAILED, f"the relayer's response is malformed: {error.message}") from error
+        return _decode_response(kind, content)
 
     async def request(
         self, method: str, path: str, *, body: bytes = b"", header: str = "", max_bytes: int = MAX_JSON_BYTES
@@ -308,9 +307,9 @@ class RelayedAccount:
     async def put_note(self, project_id: ProjectId, commitments: Sequence[bytes], file_hash: bytes, text: str) -> None:
         """Give an entry a public note, and link it to its predictions. An empty text or a zero hash changes nothing."""
         messages.validate_note(text)
-        signed = tuple(commitments), file_hash, text, int(time.time())
-        request = messages.NoteRequest(self.account, *signed, self.sign(self.digests.note(project_id, *signed)))
-        await self.client.request("POST", f"projects/{project_id}/notes", body=encode(request).encode())
+        fields = tuple(commitments), file_hash, text
+        build = partial(messages.NoteRequest, self.account, *fields)
+        await self.post_dated(f"projects/{project_id}/notes", build, partial(self.digests.note, project_id, *fields))
 
     async def put_claim(
         self, project_id: ProjectId, model: bytes, cid: Cid, salt: bytes, min_gain: Micro, *, is_private: bool = False
@@ -372,9 +371,8 @@ class RelayedAccount:
     async def set_code_url(self, project_id: ProjectId, url: str) -> None:
         """Link the account's row in the final ranking to its source code, at an `https://` or `ipfs://` URL."""
         messages.validate_code_url(url)
-        now = int(time.time())
-        request = messages.CodeRequest(self.account, url, now, self.sign(self.digests.code(project_id, url, now)))
-        await self.client.request("POST", f"projects/{project_id}/code", body=encode(request).encode())
+        build = partial(messages.CodeRequest, self.account, url)
+        await self.post_dated(f"projects/{project_id}/code", build, partial(self.digests.code, project_id, url))
 
     async def withdraw(
         self, project_id: ProjectId, to: Address, *, now: int, token: Address = ZERO_ADDRESS, nonce: int = 0
@@ -392,24 +390,42 @@ class RelayedAccount:
     async def set_name(self, name: str) -> None:
         """Set the account's display name, or remove it if `name` is empty."""
         validate_name(name)
-        now = int(time.time())
-        request = messages.NameRequest(self.account, name, now, self.sign(self.digests.name(name, now)))
-        await self.client.request("POST", "names", body=encode(request).encode())
+        build = partial(messages.NameRequest, self.account, name)
+        await self.post_dated("names", build, partial(self.digests.name, name))
 
     async def set_members(self, names: Sequence[str]) -> None:
         """Name the members of the team that shares the account, or remove them if `names` is empty."""
         messages.validate_members(names)
-        members, now = messages.MEMBER_SEPARATOR.join(names), int(time.time())
-        request = messages.TeamRequest(self.account, members, now, self.sign(self.digests.team(members, now)))
-        await self.client.request("POST", "teams", body=encode(request).encode())
+        members = messages.MEMBER_SEPARATOR.join(names)
+        build = partial(messages.TeamRequest, self.account, members)
+        await self.post_dated("teams", build, partial(self.digests.team, members))
 
     async def subscribe(self, target: str) -> Subscribed:
         """Have reminders and results sent to an e-mail address or a webhook URL. An empty `target` stops them."""
-        now = int(time.time())
-        signature = self.sign(self.digests.subscription(target, now))
-        request = messages.SubscriptionRequest(self.account, target, now, signature)
-        subscribed = await self.client.call(Subscribed, "POST", "subscriptions", request)
+        build = partial(messages.SubscriptionRequest, self.account, target)
+        content = await self.post_dated("subscriptions", build, partial(self.digests.subscription, target))
+        subscribed = _decode_response(Subscribed, content)
         return replace(subscribed, webhook_secret=_clean(subscribed.webhook_secret))
+
+    async def post_dated(
+        self, path: str, build: Callable[[int, EcdsaSignature], object], digest: Callable[[int], Digest]
+    ) -> bytes:
+        """Sign a message with the current time, and send it.
+
+        Going back to a text of the same second looks like a replay, so a refused message is dated a second later.
+        """
+
+        async def post(date: int) -> bytes:
+            return await self.client.request("POST", path, body=encode(build(date, self.sign(digest(date)))).encode())
+
+        now = int(time.time())
+        for date in range(now, now + MAX_POSTDATING):
+            try:
+                return await post(date)
+            except Invalid as error:
+                if LATER_MESSAGE not in error.message:
+                    raise
+        return await post(now + MAX_POSTDATING)
 
 
 def is_genuine_name(digests: Digests, request: messages.NameRequest) -> bool:
@@ -442,6 +458,13 @@ def verify_code(digests: Digests, project_id: ProjectId, row: RankingRow) -> mes
     except Invalid:
         return None
     return row.code
+
+
+def _decode_response(kind: type[T], content: bytes) -> T:
+    try:
+        return decode(kind, content)
+    except Invalid as error:
+        raise Retry(Reason.RELAYER_FAILED, f"the relayer's response is malformed: {error.message}") from error
 
 
 def _clean_entry(entry: Entry) -> Entry:

@@ -8,6 +8,7 @@ from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, We
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, TeamRequest
 
 LATER_CHOICE: Final = "the account has signed a later choice"  # a refusal after which clients try again
+LATER_MESSAGE: Final = "the account has signed a later message"  # another one
 ENCRYPTING_PROTOCOL: Final = 2  # of 0.5.0: adds quotes, encrypted entries, payees and invitations
 PROTOCOL: Final = 3  # adds signed terms, picks, and uploads ahead of an invited account's choice
 

@@ -1,7 +1,7 @@
 """A winner's write-up: a signed text that relayers keep, so that publishing it needs no ETH."""
 
-import time
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from zarathustra.core.errors import Invalid
@@ -9,7 +9,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, EcdsaSignature, ProjectId
 from zarathustra.formats.posts import encode_write_up
 from zarathustra.relaying.client import RelayedAccount
-from zarathustra.relaying.codec import encode
 from zarathustra.relaying.messages import Digests, require_signer
 from zarathustra.store.unixfs import compute_cid
 
@@ -46,7 +45,5 @@ def require_winner(account: Address, winner: Address | None) -> None:
 
 async def put_write_up(winner: RelayedAccount, project_id: ProjectId, text: str) -> None:
     """Sign a write-up, and give it to the relayer."""
-    now = int(time.time())
-    signature = winner.sign(winner.digests.write_up(project_id, encode_write_up(text), now))
-    request = SignedWriteUp(winner.account, text, now, signature)
-    await winner.client.request("POST", WRITE_UP_PATH.format(project_id), body=encode(request).encode())
+    digest = partial(winner.digests.write_up, project_id, encode_write_up(text))
+    await winner.post_dated(WRITE_UP_PATH.format(project_id), partial(SignedWriteUp, winner.account, text), digest)

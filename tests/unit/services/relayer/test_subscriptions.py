@@ -2,7 +2,7 @@
 
 import pytest
 
-from services.relayer.names import validate_time
+from services.relayer.revisions import validate_time
 from services.relayer.subscriptions import EMAIL, validate_webhook
 from zarathustra.core.errors import Invalid
 

@@ -5,13 +5,14 @@ A request is on disk before it is acknowledged. The contract skips known commitm
 
 from collections import Counter
 from collections.abc import Sequence
+from math import ceil
 from sqlite3 import Row
 from typing import Final
 
 from services.relayer.bonds import Bonds
 from services.relayer.choices import CHOICES_PER_ROUND, CONFIRMATIONS, NOT_INVITED, Choices
 from services.relayer.competitions import MAX_CACHED, Snapshot
-from services.relayer.context import Context, DailyQuota
+from services.relayer.context import MAX_CONCURRENT, Context, DailyQuota
 from services.relayer.policy import Purpose, decline, find_budget_objection
 from services.relayer.wallet import DAY, TOO_EXPENSIVE, Funds
 from zarathustra.chain.holdout import require_holdout
@@ -27,6 +28,7 @@ from zarathustra.relaying.responses import Entry, EntryState
 MAX_BATCH: Final = 200
 MAX_BATCH_COST: Final = 10**18 // 2  # geth rejects fees above 1 ETH, and the gas margin and fee bumps need room
 ROUND_SECONDS: Final = 24  # one block for all competitions' registrations, and one for a claim or reveal in between
+ROUND_GAS: Final = 60_000_000  # half of those two blocks, because others use the chain too
 PRICE_MARGIN_PERCENT: Final = 125  # gas may get more expensive while an entry waits
 
 
@@ -125,11 +127,20 @@ class Registrations:
         return self._find_gas_objection(snapshot, funds)
 
     def _count_rounds_ahead(self, snapshot: Snapshot, funds: Funds) -> int:
-        """Return the rounds that a new entry must wait. Each round serves every competition, so only its own count."""
-        is_invited = snapshot.competition.slots > 0
-        table, size = ("choices", CHOICES_PER_ROUND) if is_invited else ("entries", _fit_batch(funds, MAX_BATCH_COST))
-        query = f"SELECT count(*) FROM {table} WHERE project = ? AND state = 'queued'"  # noqa: S608
-        return int(self._database.read_value(query, snapshot.project_id)) // size
+        """Return the rounds that a new entry must wait. Other queues count only if one block cannot serve them all."""
+        ahead, gas = 0, {snapshot.project_id: 0}
+        kinds = (
+            ("choices", CHOICES_PER_ROUND, FIRST_CHOICE),
+            ("entries", _fit_batch(funds, MAX_BATCH_COST), REGISTRATION),
+        )
+        for table, size, each in kinds:
+            query = f"SELECT project, count(*) FROM {table} WHERE state = 'queued' GROUP BY project"  # noqa: S608
+            for project_id, count in self._database.read(query):
+                gas[project_id] = min(count, size) * funds.schedule.compute_gas(each)
+                if project_id == snapshot.project_id:
+                    ahead = count // size
+        blocks = max(ceil(len(gas) / MAX_CONCURRENT), ceil(sum(gas.values()) / ROUND_GAS))
+        return ahead * blocks + 2 * (blocks - 1)  # the margin covers a block each for the current round and its own
 
     def _find_gas_objection(self, snapshot: Snapshot, funds: Funds) -> str:
         """Return why the gas does not cover one more entry besides the queued ones, which have been promised."""

@@ -45,7 +45,7 @@ class Settings(DenylistSettings):
         "maximum registrations a day, and unencrypted models, per account and competition", default=50
     )
     entries_per_client: int = setting(
-        "maximum registrations, predictions, models and names, each, per IP address and day", default=100
+        "maximum registrations, predictions, models and names, each, per IP address and day", default=300
     )
     entries_per_competition: int = setting(
         "maximum accounts with registrations, models or predictions, each, per competition", default=5_000

@@ -2,7 +2,7 @@
 
 import asyncio
 from dataclasses import replace
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
@@ -74,6 +74,29 @@ async def test_only_its_own_competitions_queue_gets_a_late_choice_refused(prepar
         with pytest.raises(Invalid, match="than it can send before the deadline"):
             await choose(running, 1, ROUND)
         await choose(running, 2, ROUND)
+
+
+@pytest.mark.parametrize("limit", ["MAX_CONCURRENT", "ROUND_GAS"])
+async def test_late_entry_is_refused_at_once_if_other_queues_exceed_a_block(prepared, monkeypatch, limit):
+    monkeypatch.setattr(registrations, "ROUND_SECONDS", 10**6)
+    monkeypatch.setattr(registrations, limit, 1)
+    for _ in range(2):
+        await prepared.publish(INVITED)
+    async with run_relayer(prepared) as running:
+        await choose(running, 1, 0)
+        with pytest.raises(Invalid, match="than it can send before the deadline"):
+            await choose(running, 2, 1)
+
+
+async def test_open_competition_registers_two_hundred_students_from_one_address(contest, monkeypatch):
+    async with run_relayer(contest) as running:
+        wallet = running.relayer.context.wallet
+        monkeypatch.setattr(wallet, "fetch_funds", AsyncMock(return_value=await wallet.fetch_funds()))  # for speed
+        for number in range(200):
+            student = await running.sign_in(EcdsaSecretKey.from_int(0xF000 + number))
+            await student.register(1, COMMITMENT)
+        await running.relayer.registrations.step()
+    assert (await contest.reader.holdout.fetch_entry(1, student.account, COMMITMENT)).registered_at
 
 
 async def test_choice_that_runs_out_of_gas_is_sent_again_in_the_next_round(prepared):

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from functools import partial
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 import pytest_asyncio
@@ -12,11 +13,14 @@ import pytest_asyncio
 from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER
 from tests.kit.entrants import Entrants
-from tests.kit.relayed_world import PAY_TO
+from tests.kit.relayed_world import PAY_TO, WALLET
 from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, add_release_key, run_relayer
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
+from zarathustra.relaying.client import RelayedAccount
 from zarathustra.sdk.competitions.entrant import public_scores, registrar, registration
+from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
 from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.signing.ecdsa import sign_digest
@@ -24,22 +28,26 @@ from zarathustra.signing.ecdsa import sign_digest
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 OUTAGE = Retry(Reason.RELAYER_FAILED, "bad gateway")
+INVITED = replace(PRIZE_TERMS, invited_entries=1)
+CLASS = replace(INVITED, pool=0, max_reward=0, guaranteed=0, reward_rule=RewardRule.FIXED, reward_rate=0)
+UNENCRYPTED = {"pay_to": WALLET}
 
 
 @pytest_asyncio.fixture
-async def machine(market, tmp_path, monkeypatch) -> AsyncIterator[Entrants]:
+async def machine(market, tmp_path, monkeypatch, request) -> AsyncIterator[Entrants]:
     """A new machine of an account whose only slot has GOOD, which a relayer holds."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.setattr(registrar, "POLL_SECONDS", 0.05)
-    metadata = json.dumps(json.loads(BOARD_ARTEFACTS.metadata) | {"countsBest": True}).encode()
+    terms, options = getattr(request, "param", (INVITED, PAY_TO))
+    metadata = json.dumps(json.loads(BOARD_ARTEFACTS.metadata) | {"countsBest": terms is INVITED}).encode()
     async with prepare_contest(market, tmp_path) as prepared:
-        draft = add_release_key(replace(prepared, artefacts=replace(BOARD_ARTEFACTS, metadata=metadata)))
-        contest = await draft.publish(replace(PRIZE_TERMS, invited_entries=1))
+        draft = replace(prepared, artefacts=replace(BOARD_ARTEFACTS, metadata=metadata))
+        contest = await (draft if options is UNENCRYPTED else add_release_key(draft)).publish(terms)
         [invitation] = await invite(replace(contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 1)
         async with run_relayer(contest) as relayer:
             await relayer.client.put_labels(1, LABELS)
             old, new = (Entrants(replace(contest, folder=tmp_path / name), [relayer.url], [relayer]) for name in "ab")
-            await old.enter(0, GOOD, join_code=invitation.code, **PAY_TO)
+            await old.enter(0, GOOD, join_code=invitation.code, **options)
             yield new
 
 
@@ -84,8 +92,8 @@ async def test_missing_score_is_reported_and_a_late_one_counts(machine, monkeypa
 
 
 async def test_machine_without_the_wallet_leaves_its_entry_or_is_refused(machine, monkeypatch):
-    with monkeypatch.context() as patch:
-        lose_views(patch, registration)
+    with monkeypatch.context() as patches:
+        lose_views(patches, registration)
         with pytest.raises(Invalid, match="Add --pay-to"):
             await machine.enter(0, BEST)
     assert await gets_slot(machine, BEST)
@@ -102,3 +110,26 @@ async def test_older_relayer_stands_in_only_if_no_entry_loses_its_slot(machine, 
     assert await gets_slot(machine, GOOD, **PAY_TO)
     with pytest.raises(Retry, match="bad gateway"):
         await machine.enter(0, BEST, **PAY_TO)
+
+
+@pytest.mark.parametrize("machine", [(INVITED, UNENCRYPTED)], indirect=True)
+async def test_unencrypted_entry_is_stored_before_it_takes_a_slot(machine):
+    fetch_choice = partial(machine.contest.reader.holdout.fetch_choice, 1, machine.open(0).address)
+    before = await fetch_choice()
+    with pytest.raises(Invalid, match="--leave-with-relayer"):
+        await machine.enter(0, BEST, **PAY_TO)
+    with patch.object(RelayedAccount, "put_claim", side_effect=OUTAGE), pytest.raises(Retry, match="bad gateway"):
+        await machine.enter(0, BEST, **UNENCRYPTED)
+    assert await fetch_choice() == before
+    assert await gets_slot(machine, BEST, **UNENCRYPTED)
+    assert (await machine.resume(0)).is_held
+
+
+@pytest.mark.parametrize("machine", [(CLASS, {})], indirect=True)
+async def test_private_entry_replaces_a_students_stored_one_only_on_request(machine):
+    fetch_list = partial(fetch_entry_list, machine.open(0).reader, 1, machine.open(0).address)
+    with pytest.raises(Invalid, match="Leave out --private"):
+        await machine.enter(0, BEST, is_private=True)
+    assert "not stored" not in repr(await fetch_list())
+    assert await gets_slot(machine, BEST, is_private=True, is_free=False)
+    assert "registered, not stored" in repr(await fetch_list())

@@ -13,7 +13,7 @@ from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, ListedEntry, clean_row, merge_entries
+from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, EntryStatus, ListedEntry, clean_row, merge_entries
 from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.responses import Baseline, EntryState, History, HistoryRow
 from zarathustra.sdk.competitions.entrant.relayer_views import HELD
@@ -23,6 +23,10 @@ from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.scoring import fetch_measure
 
 MAX_COMPETITIONS: Final = 20  # the latest of each relayer, which could name any number
+NOT_STORED: Final = (
+    "not stored: no relayer reports having the entry, so it counts only if you run `submission resume` while claims "
+    "are open. If a submission was interrupted, repeat it."
+)
 
 
 @dataclass(frozen=True)
@@ -34,6 +38,7 @@ class EntryList:
         measure: The metric. Its `to_value` converts a score to the metric's own unit.
         baseline: The baseline's `score` on the leaderboard's rows, if the owner has sent it.
         warnings: Why entries, notes or scores may be missing.
+        is_over: Whether the competition has ended.
     """
 
     project_id: ProjectId
@@ -41,6 +46,7 @@ class EntryList:
     measure: Measure
     baseline: Baseline | None = None
     warnings: tuple[str, ...] = ()
+    is_over: bool = False
 
     def __iter__(self) -> Iterator[ListedEntry]:
         return iter(self.entries)
@@ -58,7 +64,8 @@ class EntryList:
             title += f" The baseline has {name} {score} on the public rows."
         names = "#", "submitted (UTC)", f"public {name}", "test set", "status", "note"
         table = format_table(names, [*map(self._describe, self.entries)], total=len(self.entries))
-        return "\n".join([title, table, *(f"warning: {text}" for text in self.warnings)])
+        legend = [NOT_STORED] if any(map(self._needs_author, self.entries)) else []
+        return "\n".join([title, table, *legend, *(f"warning: {text}" for text in self.warnings)])
 
     def _describe(self, entry: ListedEntry) -> tuple[str, ...]:
         public = format_public_score(self.measure, entry.public_score, self.baseline)
@@ -68,9 +75,12 @@ class EntryList:
             f"{entry.time:%Y-%m-%d %H:%M}",
             public,
             final,
-            entry.status + ", picked" * entry.is_picked,
+            entry.status + ", not stored" * self._needs_author(entry) + ", picked" * entry.is_picked,
             entry.note,
         )
+
+    def _needs_author(self, entry: ListedEntry) -> bool:
+        return entry.status is EntryStatus.REGISTERED and not (entry.is_stored or self.is_over)
 
 
 async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[ProjectId], list[str]]:
@@ -115,7 +125,8 @@ async def fetch_entry_list(
     chain = await _fetch_chain_entries(reader, project_id, competition, account, [*commitments, *known])
     baseline = next((one.baseline for one in histories if one.baseline and is_plausible(one.baseline)), None)
     measure = await fetch_measure(reader, project_id)
-    return EntryList(project_id, merge_entries(rows, chain), measure, baseline, tuple(warnings))
+    entries = merge_entries(rows, chain)
+    return EntryList(project_id, entries, measure, baseline, tuple(warnings), competition.phase.is_over)
 
 
 async def _fetch_history(project_id: ProjectId, account: Address, relayer: RelayerClient) -> History:

@@ -43,8 +43,12 @@ UNKNOWN_ENTRY: Final = (
     "with `submission choose`, or use --pay without --pay-to"
 )
 NEEDS_WALLET: Final = (
-    "this entry would replace one that relayers claim for you. Add --pay-to WALLET to leave it with them too, or --pay "
-    "to claim with it yourself"
+    "this entry would replace one that relayers claim for you. Add --pay-to WALLET to leave it with them too "
+    "(--leave-with-relayer where they cannot take it encrypted), or --pay to claim with it yourself"
+)
+NEEDS_RETURN: Final = (
+    "this entry would replace one that relayers score for you, and they do not get a private one. Leave out --private, "
+    "or add --pay and come back with it after the release"
 )
 SIGNED_CHOICE: Final = (
     "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
@@ -131,7 +135,10 @@ class Registrar:
 
         Relayers of 0.5.0 take it only afterwards, so they stand in for one that fails only if no entry loses its slot.
         """
-        choice, current = self._file.load(), [view for view in views if view.is_current]
+        choice = self._file.load()
+        if ticket.parameters_cid not in choice.encrypted:
+            views = [view for view in views if choice.trusts(view.url, ticket)]
+        current = [view for view in views if view.is_current]
         are_all_older = bool(views) and not current and not any(isinstance(one, Retry) for one in errors)
         if not choice.is_left(ticket) or are_all_older:
             return
@@ -222,9 +229,9 @@ class Registrar:
         unknown = dropped - held - local - set(self._list_scores(views))
         if unknown and len(views) < len(list_relayers(self._reader.network)):
             raise Retry(Reason.RELAYER_FAILED, UNKNOWN_ENTRY)
-        loses_holder = is_added and dropped & held and not (choice.is_left(ticket) or choice.payee)
-        if loses_holder and (await self._reader.market.fetch_stored_project(self._project_id)).max_reward:
-            raise Invalid(Reason.BAD_ARGUMENT, NEEDS_WALLET)
+        if is_added and dropped & held and ticket.commitment not in held and not choice.is_left(ticket):
+            has_prize = (await self._reader.market.fetch_stored_project(self._project_id)).max_reward > 0
+            raise Invalid(Reason.BAD_ARGUMENT, NEEDS_WALLET if has_prize else NEEDS_RETURN)
 
     async def _choose_with_teammates(
         self, ticket: Ticket, before: Sequence[bytes], views: Sequence[RelayerView], slots: int, start: BlockNumber

@@ -1,6 +1,6 @@
 """Registers a model in a competition, for free or for gas, and puts it on the public leaderboard."""
 
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -147,7 +147,14 @@ async def enter_competition(
     await _save_options(client, file, project_id, competition, compute_cid(model), options)
     needs_holder = options.is_free is not False or options.pay_to is not None
     registrar = Registrar(client, tickets, project_id, notify, needs_holder=needs_holder)
-    ticket = await _register(client, tickets, project_id, model, registrar, notify)
+    decide_to_leave = partial(_decide_to_leave, reader, file, options, notify)
+
+    async def send(ticket: Ticket) -> None:
+        if competition.slots:  # the entry must be stored before it takes another's slot
+            await decide_to_leave(ticket)
+        await registrar.register(ticket)
+
+    ticket = await _register(client, tickets, project_id, model, send, notify)
     choice, is_open = file.load(), competition.phase is Phase.REGISTRATION
     if is_open:
         await registrar.register_copies(ticket)
@@ -158,7 +165,7 @@ async def enter_competition(
     entry = Registered(ticket, choice.url if choice.is_free else "", placement)
     subscribe = partial(_subscribe, Relay(client, tickets, project_id, notify), options.contact, notify)
     try:
-        if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
+        if not competition.is_released and await decide_to_leave(ticket):
             unsent = None if ticket in registrar.stored else ticket
             entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, unsent))
         await send_note(client, ticket, file_hash, options.note, notify)
@@ -307,7 +314,7 @@ async def _subscribe(relay: Relay, contact: str | None, notify: Notify, holder: 
 
 
 async def _decide_to_leave(
-    reader: Reader, file: ChoiceFile, ticket: Ticket, options: EntryOptions, notify: Notify
+    reader: Reader, file: ChoiceFile, options: EntryOptions, notify: Notify, ticket: Ticket
 ) -> bool:
     """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""
     choice = file.load()
@@ -317,9 +324,19 @@ async def _decide_to_leave(
         return False
     notify(build_warning(CANNOT_ENCRYPT if options.must_encrypt else TRUST_WARNING))
     if not options.must_encrypt:
-        trusted = (await list_relayers_of(reader.network, ticket.project_id, first=choice.url))[0]
-        file.update(url=trusted.url, left=tuple(dict.fromkeys((*choice.left, ticket.commitment))))
+        url = await _choose_trusted(reader, ticket, choice)
+        file.update(url=url, left=tuple(dict.fromkeys((*choice.left, ticket.commitment))))
     return not options.must_encrypt
+
+
+async def _choose_trusted(reader: Reader, ticket: Ticket, choice: RelayerChoice) -> str:
+    """Return the URL of the one relayer that gets unencrypted entries: the account's own, or the first that serves."""
+    urls = [one.url for one in await list_relayers_of(reader.network, ticket.project_id, first=choice.url)]
+    if choice.url in urls:
+        return choice.url
+    views, _errors = await fetch_views(reader, ticket.project_id, ticket.contributor)
+    serving = {view.url for view in views if view.offer.lends}
+    return min(urls, key=lambda url: url not in serving)
 
 
 async def _find_lender(client: Client, project_id: ProjectId, notify: Notify) -> bool:
@@ -354,7 +371,7 @@ async def register(
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
     return await _register(
-        client, tickets, project_id, parameters, Registrar(client, tickets, project_id, notify), notify
+        client, tickets, project_id, parameters, Registrar(client, tickets, project_id, notify).register, notify
     )
 
 
@@ -363,7 +380,7 @@ async def _register(
     tickets: TicketFolder,
     project_id: ProjectId,
     parameters: bytes,
-    registrar: Registrar,
+    send: Callable[[Ticket], Awaitable[None]],
     notify: Notify,
 ) -> Ticket:
     cid, competition = compute_cid(parameters), await client.reader.holdout.fetch_competition(project_id)
@@ -386,7 +403,7 @@ async def _register(
         known = [tickets.create_once(derived, parameters, known=())]
     path, ticket = known[0]
     try:
-        await registrar.register(ticket)
+        await send(ticket)
     except Invalid:
         if is_new:  # an earlier attempt may still reach the chain
             tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond

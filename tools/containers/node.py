@@ -18,6 +18,7 @@ from typing import Final
 
 from tools.containers.packages import NODE_ROOT, PROGRAMS, WORK, run
 from tools.paths import ROOT
+from tools.real_parts import find_built_geth
 
 ADDRESS: Final = "10.99.0.1"  # boot.sh assigns it
 CONTROLLERS: Final = ("cpu", "cpuacct", "cpuset", "memory", "devices", "freezer", "blkio", "pids", "systemd")
@@ -62,6 +63,7 @@ def list_missing_requirements() -> list[str]:
     requirements = {
         "root": os.geteuid() == 0,
         **{name: shutil.which(name) is not None for name in ("debootstrap", "micromamba", "unshare", "nsenter")},
+        "Go, to build geth": bool(shutil.which("go") or find_built_geth({})),
         "cgroup v1": all(Path("/sys/fs/cgroup", name, "tasks").exists() for name in CONTROLLERS),
     }
     return [name for name, is_met in requirements.items() if not is_met]

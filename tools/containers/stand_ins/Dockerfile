@@ -9,6 +9,9 @@ COPY anvil /usr/local/bin/
 USER 1000
 ENTRYPOINT ["/bin/sh", "-c"]
 
+FROM scratch AS geth
+COPY geth /usr/local/bin/
+
 FROM ${BASE} AS kafka
 COPY kafka /opt/kafka
 RUN install -d -o 1000 /var/lib/kafka/data && cd /opt/kafka/bin && \

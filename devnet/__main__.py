@@ -21,10 +21,11 @@ from devnet.competition import choose_period, prepare
 from devnet.demo import MISBEHAVIOUR, run_demo
 from devnet.faucet import fund
 from devnet.monitoring import PROGRAM, start_prometheus
-from devnet.network import build_specs, run_devnet
+from devnet.network import build_specs, run_devnet, start_services
 from devnet.parts.chain import ChainError
 from devnet.parts.chains import CHAINS, DEFAULT_CHAIN
 from devnet.paths import RUNS, name_run
+from devnet.resume import SITES, claim_directory, keep_devnet
 from devnet.running.memory import sample_memory
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
@@ -34,7 +35,6 @@ from zarathustra.telemetry.log import configure_logging
 
 # Only votes in the certificate are paid, so the aggregator waits for manually added operators, which are slower.
 JOINING_BLOCKS = 3
-SITES = 2  # the fewest with which every verdict crosses a gateway
 
 
 def main() -> int:
@@ -45,9 +45,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="zarathustra devnet", description=__doc__)
     parser.add_argument("command", choices=("demo", "up", "fund", "chaos"))
     parser.add_argument("address", nargs="?", help="fund: the account that gets test ETH")
-    parser.add_argument("--directory", type=Path, help=f"folder of the run (default: a new one below {RUNS})")
+    parser.add_argument(
+        "--directory", type=Path, help=f"folder of the run, which `up` resumes (default: a new one below {RUNS})"
+    )
     parser.add_argument("--monitoring", action="store_true", help="also start Prometheus, which must be installed")
-    parser.add_argument("--chain", choices=CHAINS, default=DEFAULT_CHAIN, help=f"default: {DEFAULT_CHAIN}")
+    parser.add_argument("--chain", choices=CHAINS, help=f"default: {DEFAULT_CHAIN}")
     parser.add_argument("--separate-evaluators", action="store_true", help="up: one evaluator for each operator")
     parser.add_argument(
         "--sites", type=int, choices=(1, 2, 3), help=f"up: how many brokers, stores and gateways (default: {SITES})"
@@ -71,10 +73,11 @@ def main() -> int:
     console = Console()
     if arguments.command == "fund":
         return give_coins(arguments.address, arguments.directory, console)
-    directory = create_directory(arguments.directory)
-    configure_logging("devnet", stream=(directory / "devnet.log").open("w"))
+    directory = (arguments.directory or RUNS / name_run()).resolve()
     try:
-        return asyncio.run(until_signalled(build_command(arguments, directory, console)))
+        with claim_directory(directory, can_resume=arguments.command == "up"):
+            configure_logging("devnet", stream=(directory / "devnet.log").open("a"))
+            return asyncio.run(until_signalled(build_command(arguments, directory, console)))
     except ChainError as error:
         console.print(str(error), markup=False, highlight=False, soft_wrap=True)
         return 2
@@ -95,11 +98,13 @@ def give_coins(address: str, directory: Path | None, console: Console) -> int:
 
 def build_command(arguments: argparse.Namespace, directory: Path, console: Console) -> Coroutine[object, object, int]:
     """Return the coroutine of the chosen command. Its result is the exit status."""
+    if arguments.command == "up":
+        stay = partial(up, is_separate=arguments.separate_evaluators, site_count=arguments.sites)
+        return stay(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
+    chain_name = arguments.chain or DEFAULT_CHAIN
     if arguments.command == "chaos":
-        return chaos(directory, console, arguments.load, chain_name=arguments.chain, operators=arguments.operators)
-    stay = partial(up, is_separate=arguments.separate_evaluators, site_count=arguments.sites or SITES)
-    run = demo if arguments.command == "demo" else stay
-    return run(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
+        return chaos(directory, console, arguments.load, chain_name=chain_name, operators=arguments.operators)
+    return demo(directory, console, chain_name=chain_name, monitoring=arguments.monitoring)
 
 
 async def demo(directory: Path, console: Console, *, chain_name: str, monitoring: bool) -> int:
@@ -133,19 +138,18 @@ async def up(
     directory: Path,
     console: Console,
     *,
-    chain_name: str,
+    chain_name: str | None,
     monitoring: bool,
     is_separate: bool = False,
-    site_count: int = SITES,
+    site_count: int | None = None,
 ) -> int:
-    """Start a local network, and keep it running until the user stops it."""
+    """Start or resume a local network, and keep it running until the user stops it."""
     progress = Progress(console)
     specs = partial(build_specs, collect_blocks=JOINING_BLOCKS)
     if is_separate:
         specs = partial(separate_evaluators, specs)
-    async with run_devnet(
-        directory, progress, chain_name=chain_name, choose_specs=specs, site_count=site_count, has_relayer=True
-    ) as devnet:
+    async with keep_devnet(directory, progress, chain_name=chain_name, site_count=site_count) as devnet:
+        await start_services(devnet, progress, specs(devnet))
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")
         await stay_up(devnet, console)
@@ -165,19 +169,13 @@ async def chaos(directory: Path, console: Console, load: Load, *, chain_name: st
 
 
 async def until_signalled(command: Coroutine[object, object, int]) -> int:
-    """Run `command`. SIGINT and SIGTERM cancel it, which shuts down its child processes cleanly."""
+    """Run `command`. A signal cancels it only once, so that a second Ctrl-C cannot interrupt saving the chain."""
     task = asyncio.ensure_future(command)
     loop = asyncio.get_running_loop()
-    for name in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(name, task.cancel)
+    hangup = [] if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN else [signal.SIGHUP]  # respect nohup
+    for name in (signal.SIGINT, signal.SIGTERM, *hangup):
+        loop.add_signal_handler(name, lambda: task.cancelling() or task.cancel())
     return await task
-
-
-def create_directory(chosen: Path | None) -> Path:
-    """Create a new directory for this run."""
-    directory = chosen or RUNS / name_run()
-    directory.mkdir(parents=True)
-    return directory.resolve()
 
 
 def remove_data(directory: Path) -> None:

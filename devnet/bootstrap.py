@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from typing import TypeVar
 
-from devnet.keys import AdministratorKey, OperatorKeys
+from devnet.keys import AdministratorKey, OperatorKeys, derive_key
 from devnet.parts.chain import DevelopmentChain
 from devnet.token import (
     MIN_FEE,
@@ -43,6 +43,7 @@ PERIOD_SECONDS = 120  # a competition's claim period and each turn; long enough 
 RELEASE_SECONDS = 3_600  # the minimum time in which an owner can release a test set
 ATTEMPT_BLOCKS, ATTEMPTS = 50, 8  # of a competition's task, so a withheld file gets its verdict within four minutes
 HURRY_SECONDS = 0.05  # the block interval during setup
+TOKEN_HOLDER = derive_key("token holder")  # has the development token's supply
 
 T = TypeVar("T")
 
@@ -113,16 +114,16 @@ async def offer_tokens(
     chain: DevelopmentChain, rpc: Rpc, file: NetworkFile, administrator: AdministratorKey
 ) -> tuple[DevelopmentToken, DevelopmentUsdc]:
     """Deploy two worthless ERC-20 tokens, and add them to the tokens that projects may pay in."""
-    sender = await create_faucet(chain, rpc)
+    sender = await create_faucet(chain, rpc, TOKEN_HOLDER)
     token, usdc = await deploy_token(rpc, sender), await deploy_usdc(sender)
     min_fees = {token.address: MIN_FEE, usdc.address: USDC_MIN_FEE}
     await allow_tokens(file, administrator.key, min_fees, poll_seconds=HURRY_SECONDS)
     return token, usdc
 
 
-async def create_faucet(chain: DevelopmentChain, rpc: Rpc) -> Sender:
-    """Create an account with test ETH, and return its sender."""
-    key = EcdsaSecretKey.generate()
+async def create_faucet(chain: DevelopmentChain, rpc: Rpc, key: EcdsaSecretKey | None = None) -> Sender:
+    """Give test ETH to an account, by default a new one, and return its sender."""
+    key = key or EcdsaSecretKey.generate()
     await chain.fund(rpc, compute_address(key), FAUCET)
     return Sender(rpc, key.reveal(), chain_id=chain.chain_id, on_intent=log_intent, poll_s=HURRY_SECONDS)
 

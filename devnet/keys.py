@@ -9,9 +9,22 @@ from pathlib import Path
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.types import Address, OperatorId
+from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
-from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore
+from zarathustra.signing.keystore import (
+    KeystoreCost,
+    load_bls_keystore,
+    load_ecdsa_keystore,
+    save_bls_keystore,
+    save_ecdsa_keystore,
+)
+
+PASSWORD_FILE = "development-password"  # noqa: S105  # a file name
+SIGNING_FILE = "development-signing.json"
+KEEPER_FILE = "development-keeper.json"
+VOTING_FILE = "development-voting.json"
+ADMINISTRATOR_FILE = "development-administrator.json"
 
 
 @dataclass(frozen=True)
@@ -39,19 +52,19 @@ class OperatorKeys:
 
     @property
     def password_file(self) -> Path:
-        return self.directory / "development-password"
+        return self.directory / PASSWORD_FILE
 
     @property
     def signing_file(self) -> Path:
-        return self.directory / "development-signing.json"
+        return self.directory / SIGNING_FILE
 
     @property
     def keeper_file(self) -> Path:
-        return self.directory / "development-keeper.json"
+        return self.directory / KEEPER_FILE
 
     @property
     def voting_file(self) -> Path:
-        return self.directory / "development-voting.json"
+        return self.directory / VOTING_FILE
 
 
 @dataclass(frozen=True)
@@ -67,11 +80,11 @@ class AdministratorKey:
 
     @property
     def password_file(self) -> Path:
-        return self.directory / "development-password"
+        return self.directory / PASSWORD_FILE
 
     @property
     def key_file(self) -> Path:
-        return self.directory / "development-administrator.json"
+        return self.directory / ADMINISTRATOR_FILE
 
 
 @dataclass(frozen=True)
@@ -82,7 +95,7 @@ class RelayerFiles:
 
     @property
     def password_file(self) -> Path:
-        return self.directory / "development-password"
+        return self.directory / PASSWORD_FILE
 
     @property
     def key_file(self) -> Path:
@@ -123,6 +136,20 @@ def create_operator_keys(number: int, directory: Path) -> OperatorKeys:
     save_ecdsa_keystore(keys.keeper_file, keys.keeper, password, cost=KeystoreCost.DEVELOPMENT)
     save_bls_keystore(keys.voting_file, keys.voting, password, cost=KeystoreCost.DEVELOPMENT)
     return keys
+
+
+def load_administrator_key(directory: Path) -> AdministratorKey:
+    """Load the key that `create_administrator_key` stored."""
+    password = (directory / PASSWORD_FILE).read_text()
+    return AdministratorKey(directory, load_ecdsa_keystore(directory / ADMINISTRATOR_FILE, password))
+
+
+def load_operator_keys(number: int, directory: Path, owner: EcdsaSecretKey) -> OperatorKeys:
+    """Load the keys that `create_operator_keys` stored."""
+    password = (directory / PASSWORD_FILE).read_text()
+    signing, keeper = (load_ecdsa_keystore(directory / name, password) for name in (SIGNING_FILE, KEEPER_FILE))
+    voting = load_bls_keystore(directory / VOTING_FILE, password, load_backend(FAST))
+    return OperatorKeys(number, directory, owner, signing, keeper, voting)
 
 
 def derive_key(role: str) -> EcdsaSecretKey:

@@ -62,6 +62,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 READY_SECONDS = 300.0  # usually 15 s, but minutes on a busy machine
 POLL_SECONDS = "0.5"  # half a block; polling is most of what an idle network does
 TAKEOVER_BLOCKS = 3  # how long one of several aggregators waits for another's turn
+SETUP_STEP = "Chain ({chain}), each site's Apache Kafka and content store; contracts, operators"
 SETTINGS: Mapping[str, type[object]] = {
     "indexer": IndexerSettings,
     "notifier": NotifierSettings,
@@ -107,6 +108,7 @@ class Devnet:
     aggregators: Sequence[int] = field(default=(1,))
     usdc: DevelopmentUsdc | None = None  # networks of earlier releases have none
     sites: Sequence[Site] = ()
+    ports: Mapping[str, int] = field(default_factory=dict)  # of the services that keep theirs across restarts
 
     def __post_init__(self) -> None:
         if not self.sites:
@@ -175,74 +177,96 @@ async def run_devnet(  # noqa: PLR0913  # all but two are optional keywords
     With one site, operators and users share its store. With more, users have no IPFS node and reach only the gateways.
     """
     async with AsyncExitStack() as stack:
-        with progress.step(f"Chain ({chain_name}), each site's Apache Kafka and content store; contracts, operators"):
-            chain = await stack.enter_async_context(build_chain(chain_name, directory / "logs", block_time_s))
-            brokers = await stack.enter_async_context(AsyncExitStack())
-            # Entered after chain and brokers, so that the services stop before them.
-            supervisor = await stack.enter_async_context(Supervisor(directory / "logs"))
-            operators = [
-                create_operator_keys(number, directory / f"operator-{number}")
-                for number in range(1, operator_count + 1)
-            ]
-            sites = create_sites(supervisor, directory, operators, site_count)
-            starting = [_start_broker(site.broker, brokers) for site in sites]
-            rpc = await stack.enter_async_context(HttpRpc([chain.url]))
-            treasury = compute_address(EcdsaSecretKey.generate())
-            administrator = create_administrator_key(directory / "administrator")
-            async with in_a_hurry(chain, rpc):
-                record = await deploy_contracts(chain, rpc, administrator, treasury, operator_count, period_s=period_s)
-                file = _build_network_file(chain.url, sites, record)
-                await supervisor.wait_until_ready(
-                    [one.spec.name for one in supervisor.processes], timeout_s=READY_SECONDS
-                )
-                (token, usdc), _ = await asyncio.gather(
-                    offer_tokens(chain, rpc, file, administrator),
-                    register_operators(chain, rpc, file.network, operators),
-                )
-                await publish_gateways(
-                    file.network, [(keys, site.gateway_url) for site in sites for keys in site.operators]
-                )
-                if has_relayer:
-                    relayer = create_relayer_key(directory / "relayer")
-                    await chain.fund(rpc, relayer, FAUCET)
-                    await usdc.give(relayer)
-            file = replace(file, tokens={USDC: usdc.address}, relayers=(choose_url(),) if has_relayer else ())
-            await chain.end_setup(rpc)
-            await asyncio.gather(*starting)
-            await asyncio.gather(
-                *(create_all_topics(site.broker.bootstrap_servers, record.deployment, site.operators) for site in sites)
+        with progress.step(SETUP_STEP.format(chain=chain_name)):
+            chain = build_chain(chain_name, directory / "logs", block_time_s)
+            devnet = await found_devnet(
+                stack,
+                directory,
+                chain,
+                operator_count=operator_count,
+                period_s=period_s,
+                site_count=site_count,
+                has_relayer=has_relayer,
             )
-            network_file = directory / "network.json"
-            save_network(file, network_file)
-            (directory / "deployment.json").write_text(dump_record(record))
-
-        devnet = Devnet(
-            directory=directory,
-            network=file.network,
-            network_file=network_file,
-            rpc=rpc,
-            supervisor=supervisor,
-            operators=operators,
-            administrator=administrator,
-            treasury=treasury,
-            chain=chain,
-            token=token,
-            usdc=usdc,
-            broker=sites[0].broker,
-            sites=sites,
-            aggregators=[keys.number for keys in operators] if site_count == operator_count else (1,),
-        )
-        with progress.step("Services of the network and of its operators"):
-            specs = (choose_specs or build_specs)(devnet)
-            for spec in specs:
-                supervisor.start(spec)
-            await supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
+        await start_services(devnet, progress, (choose_specs or build_specs)(devnet))
         yield devnet
 
 
-def _start_broker(broker: KafkaBroker, stack: AsyncExitStack) -> asyncio.Task[None]:
+async def found_devnet(
+    stack: AsyncExitStack,
+    directory: Path,
+    chain: DevelopmentChain,
+    *,
+    operator_count: int = 3,
+    period_s: int = PERIOD_SECONDS,
+    site_count: int,
+    has_relayer: bool,
+) -> Devnet:
+    """Start the chain, the brokers and the stores, which end with `stack`, and set up a new network on them."""
+    await stack.enter_async_context(chain)
+    brokers = await stack.enter_async_context(AsyncExitStack())
+    # Entered after chain and brokers, so that the services stop before them.
+    supervisor = await stack.enter_async_context(Supervisor(directory / "logs"))
+    operators = [
+        create_operator_keys(number, directory / f"operator-{number}") for number in range(1, operator_count + 1)
+    ]
+    sites = create_sites(supervisor, directory, operators, site_count)
+    starting = [start_broker(site.broker, brokers) for site in sites]
+    rpc = await stack.enter_async_context(HttpRpc([chain.url]))
+    treasury = compute_address(EcdsaSecretKey.generate())
+    administrator = create_administrator_key(directory / "administrator")
+    async with in_a_hurry(chain, rpc):
+        record = await deploy_contracts(chain, rpc, administrator, treasury, operator_count, period_s=period_s)
+        file = _build_network_file(chain.url, sites, record)
+        await supervisor.wait_until_ready([one.spec.name for one in supervisor.processes], timeout_s=READY_SECONDS)
+        (token, usdc), _ = await asyncio.gather(
+            offer_tokens(chain, rpc, file, administrator),
+            register_operators(chain, rpc, file.network, operators),
+        )
+        await publish_gateways(file.network, [(keys, site.gateway_url) for site in sites for keys in site.operators])
+        if has_relayer:
+            relayer = create_relayer_key(directory / "relayer")
+            await chain.fund(rpc, relayer, FAUCET)
+            await usdc.give(relayer)
+    file = replace(file, tokens={USDC: usdc.address}, relayers=(choose_url(),) if has_relayer else ())
+    await chain.end_setup(rpc)
+    await asyncio.gather(*starting)
+    await asyncio.gather(
+        *(create_all_topics(site.broker.bootstrap_servers, record.deployment, site.operators) for site in sites)
+    )
+    network_file = directory / "network.json"
+    save_network(file, network_file)
+    (directory / "deployment.json").write_text(dump_record(record))
+
+    return Devnet(
+        directory=directory,
+        network=file.network,
+        network_file=network_file,
+        rpc=rpc,
+        supervisor=supervisor,
+        operators=operators,
+        administrator=administrator,
+        treasury=treasury,
+        chain=chain,
+        token=token,
+        usdc=usdc,
+        broker=sites[0].broker,
+        sites=sites,
+        aggregators=[keys.number for keys in operators] if site_count == operator_count else (1,),
+    )
+
+
+async def start_services(devnet: Devnet, progress: Progress, specs: Sequence[ProcessSpec]) -> None:
+    """Start the services, and wait until all are ready."""
+    with progress.step("Services of the network and of its operators"):
+        for spec in specs:
+            devnet.supervisor.start(spec)
+        await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
+
+
+def start_broker(broker: KafkaBroker, stack: AsyncExitStack) -> asyncio.Task[None]:
     """Start a broker in the background, and end it with `stack`."""
-    stack.push_async_callback(broker.kill)  # its data is deleted, so it needs no clean shutdown
+    stack.push_async_callback(broker.kill)  # a clean shutdown takes seconds
     starting = asyncio.create_task(broker.start())
     stack.callback(starting.cancel)
     return starting
@@ -291,6 +315,7 @@ class SpecBuilder:
         self._devnet = devnet
         names = ("evaluator", *(site.gateway_name for site in devnet.sites))
         self._listens = {name: f"127.0.0.1:{find_free_port()}" for name in names}  # other services connect to them
+        self._listens |= {name: f"127.0.0.1:{port}" for name, port in devnet.ports.items()}
         self._shared = {  # each service gets only the settings that it declares
             **self._site_settings(devnet.sites[0]),
             "ETH_RPC_URLS": ",".join(devnet.network.rpc_urls),

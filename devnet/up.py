@@ -8,13 +8,19 @@ from typing import Final
 
 from rich.console import Console
 
-from devnet.accounts import open_account
+from devnet.accounts import POLL_SECONDS
+from devnet.bootstrap import FAUCET
+from devnet.contributor import find_project
 from devnet.demo import TERMS
 from devnet.diamonds import TABLE
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
 from devnet.faucet import listing_network
+from devnet.keys import derive_key
 from devnet.network import Devnet
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.core.errors import Retry
+from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.ecdsa import compute_address
@@ -22,6 +28,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 PASSWORD: Final = "development"  # noqa: S105  its keys protect nothing
+FINISH_SECONDS: Final = 30
 HINTS: Final = """
 The network runs; Ctrl-C stops it. Project {project} is f(x) = x². In a browser:
 
@@ -63,14 +70,14 @@ logs: {logs}
 
 
 async def stay_up(devnet: Devnet, console: Console) -> None:
-    """Publish the example project, print how to take part, and wait until stopped."""
+    """Publish the example project unless it exists, print how to take part, and wait until stopped."""
     password_file = devnet.directory / "development-password"
     password_file.touch(mode=0o600)
     password_file.write_text(PASSWORD)
     contributor, owner_file = [await create_account(devnet, name) for name in ("contributor", "owner")]
-    async with contextlib.AsyncExitStack() as stack:
-        owner = await stack.enter_async_context(open_account(devnet))
-        project_id = await publish_project(owner, load_artefacts(), TERMS)
+    async with open_client(devnet.network, derive_key("owner"), poll_seconds=POLL_SECONDS) as owner:
+        await devnet.chain.fund(devnet.rpc, owner.address, FAUCET)
+        project_id = await find_project(owner) or await publish_project(owner, load_artefacts(), TERMS)
         await wait_for_project_open(owner.reader, project_id)
     console.print(
         HINTS.format(
@@ -94,13 +101,28 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
         soft_wrap=True,
     )
     with listing_network(devnet.directory):
-        await asyncio.Event().wait()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await finish_tasks(devnet, console)
+
+
+async def finish_tasks(devnet: Devnet, console: Console) -> None:
+    """Give open tasks time to settle. A resumed anvil lacks the hashes of its last blocks, which prove their seeds."""
+    reader = ChainTaskReader(devnet.rpc, devnet.network.deployment)
+    with contextlib.suppress(Retry, OSError):  # includes the timeout, and a closed terminal
+        async with asyncio.timeout(FINISH_SECONDS):
+            if await reader.fetch_open_tasks():
+                console.print(f"waiting up to {FINISH_SECONDS} seconds for open tasks", highlight=False)
+            while await reader.fetch_open_tasks():
+                await asyncio.sleep(POLL_SECONDS)
 
 
 async def create_account(devnet: Devnet, name: str) -> Path:
-    """Create a funded account for the user. Return its keystore."""
-    key = EcdsaSecretKey.generate()
-    await devnet.fund(compute_address(key))
+    """Create a funded account for the user, unless an earlier run did. Return its keystore."""
     key_file = devnet.directory / f"development-{name}.json"
-    save_ecdsa_keystore(key_file, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    if not key_file.exists():
+        key = EcdsaSecretKey.generate()
+        await devnet.fund(compute_address(key))
+        save_ecdsa_keystore(key_file, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
     return key_file

@@ -11,20 +11,22 @@ from pathlib import Path
 from typing import Final
 
 from devnet.parts.anvil_program import AnvilError, fetch_anvil
-from devnet.parts.chain import HOST, DevelopmentChain
-from zarathustra.chain.nodes.rpc import Rpc
+from devnet.parts.chain import HOST, SAVE_DEADLINE_S, DevelopmentChain
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.types import Address, Wei
 
 DEV_MNEMONIC: Final = "test test test test test test test test test test test junk"
 DEFAULT_CHAIN_ID: Final = 31_337
 
 START_DEADLINE_S: Final = 30.0  # usually 0.1 s, but seconds on a busy machine
+SAVE_EVERY_S: Final = 365 * 86_400  # only the state of a clean stop is ever resumed
 
 _LISTENING: Final = re.compile(rb"Listening on 127\.0\.0\.1:(\d+)")
 
 
 class Anvil(DevelopmentChain):
-    """An anvil process, as an async context manager. The chain's state is lost when it stops.
+    """An anvil process, as an async context manager.
 
     Without `block_time_s`, each transaction is mined at once. `finalized` is 2 × `slots_in_an_epoch` blocks behind the
     head, so a deeper `anvil_reorg` reverts finalized blocks. With a fixed `genesis_time_s`, and timestamps and base
@@ -51,15 +53,20 @@ class Anvil(DevelopmentChain):
         self._states = self.log_file.with_suffix(".states")
 
     async def start(self) -> None:
-        """Start a new chain and return once it listens. With port 0 it picks a free port and keeps it."""
+        """Start the chain and return once it listens. With port 0 it picks a free port and keeps it."""
         if self.pid is not None:
             raise AnvilError(f"anvil on port {self.port} is already running")
 
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
         self.log_file.write_bytes(b"")  # so that the port is not read from an earlier run's output
         binary = await asyncio.to_thread(fetch_anvil)
-        async with self._starting(self._build_command(binary), deadline_s=START_DEADLINE_S):
+        if self.kept_in is not None:
+            self.kept_in.mkdir(exist_ok=True)
+        deadline_s = SAVE_DEADLINE_S if self.is_saved else START_DEADLINE_S
+        async with self._starting(self._build_command(binary), deadline_s=deadline_s):
             self.port = await self._wait_for_port(_LISTENING)
+            if self.is_saved:
+                await self._resume_mining()
 
     async def stop(self) -> None:
         """Shut the process down cleanly, and delete its states."""
@@ -79,10 +86,23 @@ class Anvil(DevelopmentChain):
         await rpc.call("evm_setTime", int(time.time()))
         self._mined_s = 0
 
+    async def _resume_mining(self) -> None:
+        """Keep the clock from going back, and mine a finalized block, because loaded blocks have no state."""
+        async with HttpRpc([self.url]) as rpc:
+            await rpc.call("evm_setTime", max(int(time.time()), (await fetch_head(rpc)).timestamp_s + 1))
+            self._mined_s = 0
+            await rpc.call("anvil_mine", hex(2 * self._slots_in_an_epoch + 1), hex(0))
+            if self._block_time_s is not None:
+                await rpc.call("evm_setIntervalMining", self._block_time_s)
+
     def _build_command(self, binary: Path) -> list[str]:
         command = [str(binary), "--host", HOST, "--port", str(self.port), "--hardfork", "prague"]
         command += ["--chain-id", str(self.chain_id), "--mnemonic", DEV_MNEMONIC]
         command += ["--slots-in-an-epoch", str(self._slots_in_an_epoch), "--cache-path", str(self._states)]
+        if self.kept_in is not None:
+            command += ["--state", str(self.kept_in / "state.json"), "--state-interval", str(SAVE_EVERY_S)]
+        if self.is_saved:
+            return command
         if self._block_time_s is not None:
             command += ["--block-time", str(self._block_time_s)]
         if self._genesis_time_s is not None:

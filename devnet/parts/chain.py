@@ -8,12 +8,14 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
-from devnet.running.children import Program
+from devnet.running.children import Program, end_child
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Address, Wei
 
 HOST: Final = "127.0.0.1"
 OUTPUT_POLL_S: Final = 0.02
+SAVE_DEADLINE_S: Final = 300.0  # anvil writes all its blocks when it stops
+SAVED_FILE: Final = "saved"  # exists only between a clean stop and the next start
 
 
 class ChainError(Exception):
@@ -21,7 +23,9 @@ class ChainError(Exception):
 
 
 class DevelopmentChain(Program, ABC):
-    """A local Ethereum node, as an async context manager. The chain's state is lost when it stops."""
+    """A local Ethereum node, as an async context manager. Its state is lost when it stops, unless `kept_in` is set."""
+
+    kept_in: Path | None = None  # the folder in which it saves its state, and from which it resumes
 
     def __init__(self, name: str, *, chain_id: int, port: int = 0, log_file: Path | None = None) -> None:
         self.name = name
@@ -30,7 +34,13 @@ class DevelopmentChain(Program, ABC):
         self.log_file = log_file or Path(tempfile.mkdtemp(prefix=f"{name}-")) / f"{name}.log"
 
     async def __aenter__(self) -> Self:
-        await self.start()
+        try:
+            await self.start()
+        except BaseException:
+            await self.stop()
+            raise
+        if self.kept_in is not None:
+            (self.kept_in / SAVED_FILE).unlink(missing_ok=True)
         return self
 
     async def __aexit__(
@@ -43,9 +53,22 @@ class DevelopmentChain(Program, ABC):
         """The JSON-RPC URL, which is valid once the node has started."""
         return f"http://{HOST}:{self.port}"
 
+    @property
+    def is_saved(self) -> bool:
+        """Whether `kept_in` holds every block of an earlier run."""
+        return self.kept_in is not None and (self.kept_in / SAVED_FILE).exists()
+
+    async def stop(self) -> None:
+        """Shut the node down cleanly. Does nothing if it is not running."""
+        if self.kept_in is not None and self._child is not None:
+            await end_child(self._child, deadline_s=SAVE_DEADLINE_S)
+            if self._child.returncode == 0:
+                (self.kept_in / SAVED_FILE).touch()
+        await super().stop()
+
     @abstractmethod
     async def start(self) -> None:
-        """Start a new chain and return once it listens."""
+        """Start the chain and return once it listens."""
 
     @abstractmethod
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:

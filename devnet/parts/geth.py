@@ -21,17 +21,14 @@ from typing import Final
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID
 from devnet.parts.chain import HOST, ChainError, DevelopmentChain
+from devnet.parts.funding import FAUCET_KEY, top_up
 from devnet.running.children import LOG_TAIL_BYTES
 from services.chain.genesis import build_genesis
-from zarathustra.chain.calls import LATEST
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_quantity
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
-from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.network.client import log_intent
 from zarathustra.signing.ecdsa import compute_address
-from zarathustra.signing.keys import EcdsaSecretKey
 
 VERSION: Final = "1.17.11"  # the tested version
 BINARY_VARIABLE: Final = "DEVNET_GETH"
@@ -70,7 +67,7 @@ def find_geth(environment: Mapping[str, str] = os.environ) -> Path:
 
 
 class Geth(DevelopmentChain):
-    """A geth process, as an async context manager. The chain's state is lost when it stops.
+    """A geth process, as an async context manager.
 
     Each transaction is mined at once. With `block_time_s`, empty blocks are also mined at that interval. On Linux, the
     process dies with the thread that started it.
@@ -92,40 +89,39 @@ class Geth(DevelopmentChain):
         self._block_time_s = block_time_s
         self._amsterdam_time = amsterdam_time
         self._genesis_time_s = genesis_time_s
-        self._faucet = EcdsaSecretKey.generate()
         self._funding = asyncio.Lock()
         self._ticking: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Start a new chain on a free port and return once it listens."""
+        """Start the chain, by default on a free port, and return once it listens."""
         binary = find_geth()
-        data = await asyncio.to_thread(self._init_genesis, binary)
-        command, environment = _build_command(binary, data), _clean_environment(os.environ)
+        self.log_file.parent.mkdir(parents=True, exist_ok=True)
+        self.log_file.write_bytes(b"")
+        data = self._data_dir if self.is_saved else await asyncio.to_thread(self._init_genesis, binary)
+        command, environment = _build_command(binary, data, self.port), _clean_environment(os.environ)
         try:
             async with self._starting(command, deadline_s=START_DEADLINE_S, environment=environment):
                 self.port = await self._wait_for_port(_LISTENING)
         except BaseException:
-            shutil.rmtree(self._data_dir, ignore_errors=True)
+            await self.stop()
             raise
         if self._block_time_s is not None:
             self._ticking = asyncio.create_task(self._mine_periodically(self._block_time_s))
 
     async def stop(self) -> None:
-        """Shut geth down cleanly and delete its data. Does nothing if it is not running."""
+        """Shut geth down cleanly and delete its data unless it is kept. Does nothing if it is not running."""
         if self._ticking is not None:
             self._ticking.cancel()
             await asyncio.gather(self._ticking, return_exceptions=True)
             self._ticking = None
         await super().stop()
-        shutil.rmtree(self._data_dir, ignore_errors=True)
+        if self.kept_in is None:
+            shutil.rmtree(self._data_dir, ignore_errors=True)
 
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
         """Top up the balance of `address` to `amount`, with a transfer from the faucet."""
         async with self._funding:  # concurrent transfers would read the same nonce
-            missing = amount - parse_quantity(await rpc.call("eth_getBalance", format_data(address), LATEST))
-            if missing > 0:
-                sender = Sender(rpc, self._faucet.reveal(), chain_id=self.chain_id, on_intent=log_intent, poll_s=POLL_S)
-                await sender.send(Transaction(address, b"", Wei(missing)))
+            await top_up(rpc, address, amount, chain_id=self.chain_id, poll_s=POLL_S)
 
     async def mine(self, rpc: Rpc) -> None:
         """Mine one block now."""
@@ -140,15 +136,13 @@ class Geth(DevelopmentChain):
 
     @property
     def _data_dir(self) -> Path:
-        return self.log_file.parent / "geth-data"
+        return self.kept_in or self.log_file.parent / "geth-data"
 
     def _init_genesis(self, binary: Path) -> Path:
         """Initialize the genesis block, and return the data directory."""
-        self.log_file.parent.mkdir(parents=True, exist_ok=True)
-        self.log_file.write_bytes(b"")
         shutil.rmtree(self._data_dir, ignore_errors=True)
         dumped = json.loads(_run_geth(binary, "--dev", "dumpgenesis"))
-        genesis = build_genesis(dumped, chain_id=self.chain_id, funded=[compute_address(self._faucet)], supply=SUPPLY)
+        genesis = build_genesis(dumped, chain_id=self.chain_id, funded=[compute_address(FAUCET_KEY)], supply=SUPPLY)
         if self._amsterdam_time is not None:
             genesis["config"]["amsterdamTime"] = self._amsterdam_time
         if self._genesis_time_s:
@@ -184,9 +178,9 @@ def _run_geth(binary: Path, *arguments: str) -> str:
     return done.stdout
 
 
-def _build_command(binary: Path, data: Path) -> list[str]:
+def _build_command(binary: Path, data: Path, port: int) -> list[str]:
     command = [str(binary), "--dev", "--datadir", str(data), "--lightkdf", "--cache", "64"]
-    command += ["--http", "--http.addr", HOST, "--http.port", "0", "--http.api", "eth,net,web3,dev"]
+    command += ["--http", "--http.addr", HOST, "--http.port", str(port), "--http.api", "eth,net,web3,dev"]
     return [*command, "--ipcdisable", "--nodiscover", "--maxpeers", "0", "--port", "0"]
 
 

@@ -111,6 +111,10 @@ class KafkaBroker(Program):
         self._passwords = passwords
         self._properties = data_dir / "server.properties"
 
+    @property
+    def controller_port(self) -> int:
+        return self._controller_port
+
     async def start(self) -> None:
         """Fetch the jars, format `data_dir` if it is empty, start the broker, and wait until it is ready."""
         if self.pid is not None:

@@ -22,12 +22,20 @@ def find_free_port() -> int:
 
     A server may take many seconds to bind its port. The UDP port of the same number serves as a lock between processes.
     """
-    while True:
-        port = FIRST + next(_numbers) % COUNT
-        with socket.socket() as probe, socket.socket(type=socket.SOCK_DGRAM) as lock, suppress(OSError):
-            lock.bind(("127.0.0.1", port))
-            probe.bind(("127.0.0.1", port))
-            _reservations.append(lock.detach())
-            if len(_reservations) > RESERVED:
-                os.close(_reservations.popleft())
-            return port
+    return next(filter(reserve_port, (FIRST + number % COUNT for number in _numbers)))
+
+
+def reserve_port(port: int, *, is_restart: bool = False) -> bool:
+    """Keep `find_free_port` from returning a port, and return whether it was free.
+
+    With `is_restart`, the closed connections of the port's previous server do not count.
+    """
+    with socket.socket() as probe, socket.socket(type=socket.SOCK_DGRAM) as lock, suppress(OSError):
+        lock.bind(("127.0.0.1", port))
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, is_restart)
+        probe.bind(("127.0.0.1", port))
+        _reservations.append(lock.detach())
+        if len(_reservations) > RESERVED:
+            os.close(_reservations.popleft())
+        return True
+    return False

@@ -135,3 +135,24 @@ def test_genesis_omits_draft_forks() -> None:
     assert genesis["config"].keys() == {"osakaTime", "londonBlock", "chainId", "blobSchedule"}
     assert genesis["config"]["blobSchedule"] == {"prague": {"max": 9}, "osaka": {"max": 9}}
     assert genesis["alloc"].keys() == {"01", ACCOUNT.hex()}
+
+
+@pytest.mark.parametrize("name", slow_except(CHAINS, "anvil"))
+async def test_kept_chain_resumes_after_a_stop_but_not_after_a_kill(name: str, tmp_path: Path) -> None:
+    if name != "anvil":
+        skip_without_geth()
+    first, second = (build_chain(name, tmp_path) for _ in range(2))
+    first.kept_in = second.kept_in = tmp_path / "chain"
+    async with first, HttpRpc([first.url]) as rpc:
+        await first.fund(rpc, ACCOUNT, ETHER)
+        if name == "anvil":
+            await rpc.call("evm_increaseTime", 86_400)
+        await first.mine(rpc)
+        before = await fetch_head(rpc)
+    second.port = first.port
+    async with second, HttpRpc([first.url]) as rpc:
+        assert await fetch_balance(rpc, ACCOUNT) == ETHER
+        await second.mine(rpc)
+        assert (await fetch_head(rpc)).timestamp_s >= before.timestamp_s
+        await second.kill()
+    assert not second.is_saved

@@ -2,6 +2,7 @@
 
 import os
 import sys
+import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,6 +13,8 @@ from zarathustra.sdk.operators.service_settings import ServiceSettings
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 
 ENV_FILE: Final = "compose.env"
+PROJECT_FILE: Final = "compose-project"  # outlives the env file, which users delete to apply other options
+GATEWAY_PORTS: Final = range(10_000, 30_000)  # below those of Kubernetes and of outgoing connections
 MOUNT: Final = "/run/zarathustra"
 IMAGE_UID: Final = 10001
 GATEWAY_FOLDER: Final = "gateway"  # the gateway faces the internet, so it mounts only this folder, which has no keys
@@ -42,12 +45,25 @@ class Compose:
         """The settings that name the operator's own broker, store and gateway."""
         return SITE_ADDRESSES
 
+    @property
+    def project(self) -> str | None:
+        """The operator's own Compose project, which keeps its volumes apart from other operators' on this machine.
+
+        It is None for a folder from before 0.6.0, whose slashing-protection database is in the default project.
+        """
+        if (file := self.keys.path / PROJECT_FILE).exists():
+            return file.read_text(encoding="utf-8").strip()
+        is_installed = (self.keys.path / "deployment.json").exists()
+        return None if is_installed else f"zarathustra-{self.keys.operator_id.hex()[:8]}"
+
     def find_upload(self) -> str | None:
         """Return where the keys would be uploaded: always None, because Compose mounts them from their folder."""
         return None
 
     def install(self, settings: ServiceSettings) -> None:
         """Write the deployment file and the secrets next to the keys, where the containers can read them."""
+        if project := self.project:
+            replace_file(self.keys.path / PROJECT_FILE, project.encode(), mode=PRIVATE)
         contents = {_get_secret_file_name(name): content for name, content in settings.files.items()}
         for folder in (self.keys.path, *([self.keys.path / GATEWAY_FOLDER] if settings.has_site else [])):
             folder.mkdir(mode=0o700, exist_ok=True)
@@ -72,6 +88,7 @@ class Compose:
         """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
         variables = {
             "COMPOSE_PROFILES": "operator,site" if settings.has_site else "operator",
+            **(_list_project_variables(self.project) if self.project else {}),
             "ENV_FILE": str(self.file.absolute()),
             "KEYS": str(self.keys.path.absolute()),
             "KEYS_UID": str(find_uid()),
@@ -115,6 +132,11 @@ def give_to_containers(*folders: Path) -> None:
 def find_uid() -> int:
     """Return the uid for the containers: the keys' owner, who alone can read them, unless that is root."""
     return (0 if sys.platform == "win32" else os.getuid()) or IMAGE_UID
+
+
+def _list_project_variables(project: str) -> dict[str, str]:
+    port = GATEWAY_PORTS[zlib.crc32(project.encode()) % len(GATEWAY_PORTS)]
+    return {"COMPOSE_PROJECT_NAME": project, "GATEWAY_PORT": f"127.0.0.1:{port}"}
 
 
 def _get_secret_file_name(setting: str) -> str:

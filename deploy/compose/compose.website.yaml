@@ -145,6 +145,18 @@ services:
     environment: {HTTP_LISTEN: "0.0.0.0:9100"}
     networks: [scoring]
 
+  prometheus: # evaluates the alerts, if you add `monitoring` to COMPOSE_PROFILES in .env
+    profiles: [monitoring]
+    image: prom/prometheus:v3.9.1
+    restart: unless-stopped
+    logging: *logs
+    networks: [default, web]
+    ports: ["${PROMETHEUS_PORT:-127.0.0.1:9091}:9090"]
+    volumes:
+      - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro,z
+      - ./alerts.yaml:/etc/prometheus/alerts.yaml:ro,z
+      - prometheus:/prometheus
+
 networks:
   default: # the broker and the store have no logins, so the proxy and the relayer stay out
   web:
@@ -152,6 +164,7 @@ networks:
 
 volumes:
   certificates:
+  prometheus:
   portal:
   mirror:
   store:

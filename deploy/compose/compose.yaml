@@ -280,6 +280,7 @@ services:
       PUBLIC_UPLOAD_URL: http://127.0.0.1:9108
       PUBLIC_RELAYER_URLS: http://127.0.0.1:9111
       RELAYER_URLS: http://demo-relayer:9100
+      PEER_NETWORKS: *private
     networks: [default, relaying]
     ports: ["127.0.0.1:9107:9100"]
 
@@ -353,7 +354,9 @@ services:
   performer:
     <<: *operator
     command: [services.performer]
-    environment: *operator-settings
+    environment:
+      <<: *operator-settings
+      SERVICE_URLS: http://performer:9100,http://validator:9100,http://aggregator:9100 # for `operator doctor`
 
   validator:
     <<: *operator
@@ -421,7 +424,7 @@ services:
     logging: *logs
     command: [caddy, reverse-proxy, "--from=${GATEWAY_DOMAIN:-}", "--to=gateway:9108"]
     networks: [web]
-    ports: ["80:80", "443:443"]
+    ports: ["${HTTP_PORT:-80}:80", "${HTTPS_PORT:-443}:443"] # a second proxy on one machine needs its own IP address
     volumes: ["certificates:/data"]
 
   # ---- relayer. Its networks reach neither Kafka nor an operator's services.
@@ -459,7 +462,7 @@ services:
     restart: unless-stopped
     logging: *logs
     networks: [default, scoring, relayer-scoring]
-    ports: ["127.0.0.1:9090:9090"]
+    ports: ["${PROMETHEUS_PORT:-127.0.0.1:9090}:9090"]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro,z
       - ../k8s/charts/zarathustra/monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro,z
@@ -471,7 +474,7 @@ services:
     restart: unless-stopped
     logging: *logs
     environment: {GF_AUTH_ANONYMOUS_ENABLED: "true", GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer}
-    ports: ["127.0.0.1:3000:3000"]
+    ports: ["${GRAFANA_PORT:-127.0.0.1:3000}:3000"]
     volumes:
       - ./grafana:/etc/grafana/provisioning:ro,z
       - ../k8s/charts/zarathustra/monitoring/dashboards:/var/lib/grafana/dashboards:ro,z

@@ -34,6 +34,7 @@ scrape_configs:
           - aggregator
           - store
           - gateway
+          - mirror
           - relayer
           - relayer-evaluator
     relabel_configs: [{source_labels: [__meta_dns_name], target_label: instance}]

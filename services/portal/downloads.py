@@ -86,7 +86,14 @@ class Downloads:
         self._receipts = SingleFlightCache[tuple[VerdictLocation, Outcome], bytes](MAX_RECEIPTS)
         chosen = record.parameters if record else None
         periods = Periods(chosen.release_delay_s, chosen.claim_time_s, chosen.turn_time_s) if chosen else None
-        self.briefs = Briefs(deployment, periods, settings.public_software_url or "", self.has_network, find_free_entry)
+        self.briefs = Briefs(
+            deployment,
+            periods,
+            settings.public_software_url or "",
+            self.has_network,
+            find_free_entry,
+            settings.private_network,
+        )
 
     def build_routes(self) -> list[web.RouteDef]:
         project = "/projects/{project}"

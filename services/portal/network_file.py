@@ -45,6 +45,7 @@ def build_network_file(settings: Settings, record: DeploymentRecord) -> bytes | 
         upload_url=settings.public_upload_url or "",
         tokens=settings.tokens,
         relayers=settings.public_relayer_urls,
+        is_private=settings.private_network,
     )
     return dump_network(file).encode()
 
@@ -57,6 +58,7 @@ def _apply(settings: Settings, record: DeploymentRecord, file: NetworkFile) -> S
     applied = replace(
         settings,
         network_file=None,
+        private_network=file.is_private,
         public_rpc_urls=file.rpc_urls,
         public_upload_url=file.upload_url or None,
         public_relayer_urls=file.relayers,

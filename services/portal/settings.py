@@ -57,6 +57,9 @@ class Settings(DenylistSettings, BusSettings):
     public_software_url: str | None = setting(
         "web address of the Git repository with the software and its documentation, which pages link to", default=None
     )
+    private_network: bool = setting(
+        "tell visitors that this network is private and has play money; `NETWORK_FILE` replaces it", default=False
+    )
     requests_per_minute: int = setting("rate limit for each client IP address", default=600)
     client_address_header: str | None = setting(
         "header in which your proxy passes the client's IP address", default=None

@@ -11,9 +11,11 @@ _DOMAIN: Final = re.compile(r"(?=.{,253}$)(?:(?!-)[a-z0-9-]{1,63}(?<!-)\.)+[a-z]
 
 
 def parse_domain(_context: click.Context, _parameter: click.Parameter, text: str | None) -> str | None:
+    return None if text is None else normalize_domain(text)
+
+
+def normalize_domain(text: str) -> str:
     """Return a domain name in lower case. The URL of its home page is accepted too."""
-    if text is None:
-        return None
     domain = text.lower().removeprefix("https://").removesuffix("/")
     if not _DOMAIN.fullmatch(domain):
         raise click.BadParameter("expected an ASCII domain name without a port or a path, such as ml.example.org")

@@ -1,9 +1,12 @@
 """SSRF guard: restricts outgoing requests to public IP addresses."""
 
 from collections.abc import Iterable
-from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address
+from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
 IpNetwork = IPv4Network | IPv6Network
+# Intranets and VPNs. Link-local addresses, where clouds serve their machines' credentials, are not among them.
+PRIVATE_RANGES = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"
+PRIVATE_NETWORKS = tuple(map(ip_network, PRIVATE_RANGES.split(",")))
 
 
 def is_allowed_host(host: str, *, may_be_local: bool, networks: Iterable[IpNetwork] = ()) -> bool:

@@ -19,6 +19,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
+from zarathustra.core.ssrf import IpNetwork
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
 from zarathustra.formats.metadata import clean_text
 from zarathustra.relaying import messages
@@ -82,6 +83,7 @@ class RelayerClient:
     is_internal: bool = False  # the URL is an internal one from our own settings, so it may lead to a private address
     may_wait: bool = True  # for the end of a rate limit
     accepts_stale: bool = False  # lets the relayer respond from its last read of the chain, for clients that poll
+    networks: tuple[IpNetwork, ...] = ()  # private ranges in which it may be
 
     async def fetch_info(self) -> RelayerInfo:
         """Return the relayer's address and its competitions. Raises Invalid(RELAYER_DECLINED) on another chain."""
@@ -200,7 +202,8 @@ class RelayerClient:
         seconds = self.timeout_seconds + compute_body_seconds(len(body)) + downloaded / BYTES_PER_SECOND
         path, headers = f"/v1/{path}", self._build_headers(header)
         timeouts = Timeouts(stall=max(STALL_SECONDS, self.timeout_seconds))
-        async with HttpClient(timeouts, guard=None if self.is_internal else AddressGuard(self.may_be_local)) as http:
+        guard = None if self.is_internal else AddressGuard(self.may_be_local, self.networks)
+        async with HttpClient(timeouts, guard=guard) as http:
             send = partial(self._send, http, max_bytes)
             try:
                 response = await upload_blocks(partial(send, "POST"), path, body, headers=headers)

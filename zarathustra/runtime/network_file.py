@@ -8,12 +8,14 @@ IPFS node, which also stores what the user publishes. `ipfs_gateway_urls` are fu
 have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
 released test sets. `tokens` gives the addresses of the ERC-20 tokens that users can name by symbol, as in "5000 USDC".
 `relayers` are the URLs of services through which entrants take part in competitions without paying gas or a bond.
+`private` marks a network with its own chain and play money, whose servers may have private addresses and no TLS.
 """
 
 import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from ipaddress import ip_network
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -31,6 +33,7 @@ from zarathustra.chain.deployments.deployment import (
 from zarathustra.chain.port import Deployment
 from zarathustra.core.config_files import parse_json
 from zarathustra.core.formatting.amounts import is_token_symbol
+from zarathustra.core.ssrf import PRIVATE_NETWORKS, IpNetwork
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32
@@ -59,6 +62,7 @@ class Network:
     upload_url: str = ""
     tokens: Mapping[str, Address] = field(default_factory=dict, hash=False)
     relayers: tuple[str, ...] = ()
+    is_private: bool = False
 
     @property
     def required_formats(self) -> tuple[str, ...]:
@@ -79,6 +83,14 @@ class Network:
         """Whether gateways may use plain HTTP and loopback addresses. On a public chain, any operator picks a URL."""
         return self.is_local and self.deployment.chain_id in DEVELOPMENT_CHAINS
 
+    @property
+    def private_ranges(self) -> tuple[IpNetwork, ...]:
+        """The ranges in which gateways and relayers may be, besides public addresses.
+
+        They include loopback, to which a server resolves its own name.
+        """
+        return (*PRIVATE_NETWORKS, ip_network("127.0.0.0/8")) if self.is_private else ()
+
 
 @dataclass(frozen=True)
 class NetworkFile:
@@ -97,6 +109,7 @@ class NetworkFile:
     upload_url: str = ""
     tokens: Mapping[str, Address] = field(default_factory=dict)
     relayers: tuple[str, ...] = ()
+    is_private: bool = False
 
     @property
     def network(self) -> Network:
@@ -110,6 +123,7 @@ class NetworkFile:
             upload_url=self.upload_url,
             tokens=self.tokens,
             relayers=self.relayers,
+            is_private=self.is_private,
         )
 
 
@@ -119,7 +133,7 @@ def parse_network_file(text: str, folder: Path | None) -> NetworkFile:
     Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
     """
     document = parse_json(text)
-    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens", "relayers")
+    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens", "relayers", "private")
     validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
     has_own, has_gateways = (name in document for name in IPFS_NAMES)
     file = NetworkFile(
@@ -132,6 +146,7 @@ def parse_network_file(text: str, folder: Path | None) -> NetworkFile:
         upload_url=_parse_url("upload_url", document["upload_url"]) if "upload_url" in document else "",
         tokens=_parse_tokens(document.get("tokens", {})),
         relayers=_parse_urls("relayers", document["relayers"]) if document.get("relayers", []) != [] else (),
+        is_private=document.get("private") is True,
     )
     if not has_own and not has_gateways and file.record.gateways is None:
         raise ValueError(f"network file lacks {' or '.join(IPFS_NAMES)}, and its deployment has no Gateways")
@@ -160,6 +175,7 @@ def _to_document(file: NetworkFile) -> dict[str, Any]:
         **{name: value for name, value in ipfs.items() if value},
         "engines": list(file.engines),
         **{name: value for name, value in optional.items() if value},
+        **({"private": True} if file.is_private else {}),
         "deployment": to_document(file.record),
     }
 

@@ -252,6 +252,7 @@ class Brief:
     counts_best: bool = False  # whether the best public score counts by default
     slots: int = 0  # the entries per account that count in a competition by invitation
     wheel_url: str = ""  # of a portal's client wheel
+    is_private: bool = False  # whether the network is
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -259,7 +260,7 @@ class Brief:
 
     @property
     def network_source(self) -> str:
-        return self.portal_url or "network.json"
+        return (self.portal_url or "network.json") + (" --private" if self.is_private else "")
 
     @property
     def is_class(self) -> bool:

@@ -36,6 +36,7 @@ class Briefs:
     software_url: str
     has_network_file: bool
     find_free_entry: Callable[[Project], str] | None = None
+    is_private: bool = False
 
     def build_routes(self, server: PageServer) -> list[web.RouteDef]:
         return [web.get("/projects/{project}/brief", server.show("brief.html", self._load_page))]
@@ -64,6 +65,7 @@ class Briefs:
             licence=about.licence if about else "",
             token_address="" if project.token == COIN else project.token,
             wheel_url=portal_url + WHEEL_PATH,
+            is_private=self.is_private,
         )
         return write_brief(self._add_competition(brief, project, project.competition) if project.competition else brief)
 

@@ -59,6 +59,8 @@ class Renderer:
         )
         self._templates.globals.update(
             static=build_static_url,
+            is_private=False,
+            private_flag="",
             submission_name=formatting.format_submission_name,
             contest_of=get_contest_folder,
             entry_parts=lambda project: self._templates.get_template(f"entry_kinds/{project.entry.noun}.html").module,

@@ -101,7 +101,8 @@ class WalletPages:
             trusted = (self.settings.public_upload_url or "", *self.settings.public_relayer_urls)
             origins = {origin for url in (*urls, *trusted) for origin in find_origin(url)}
             if self.has_gateways:  # a list of them all would exceed a proxy's limit on headers
-                origins.add("http:" if LOCAL_HOST.fullmatch(request.host) else "https:")
+                may_lack_tls = self.settings.private_network or LOCAL_HOST.fullmatch(request.host)
+                origins.add("http:" if may_lack_tls else "https:")
             response.headers["Content-Security-Policy"] = build_policy(*sorted(origins))
             return response
 

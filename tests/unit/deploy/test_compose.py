@@ -56,7 +56,10 @@ def test_container_without_the_env_file_gets_each_of_its_own_settings(container:
 
 def test_every_container_variable_is_a_known_setting() -> None:
     known = frozenset().union(*map(list_variables, SERVICES.values()))
-    assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known | {"TMPDIR"}
+    assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known | {
+        "TMPDIR",
+        "SERVICE_URLS",
+    }
 
 
 @pytest.mark.parametrize("container", OWN)
@@ -90,6 +93,7 @@ def test_each_image_is_built_by_one_service() -> None:
         "deploy/docker/Dockerfile",
         "docs/guides/test-networks.md",
         "docs/guides/open-a-network.md",
+        "docs/guides/one-server.md",
     ],
 )
 def test_default_image_tag_is_the_version(file: str) -> None:
@@ -169,7 +173,7 @@ def test_single_kafka_broker_uses_replication_factor_one(broker: str) -> None:
 def test_prometheus_scrapes_every_service() -> None:
     configuration = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())
     (names,) = (job["dns_sd_configs"][0]["names"] for job in configuration["scrape_configs"])
-    assert sorted(names) == sorted(OWN)
+    assert sorted(names) == sorted([*OWN, "mirror"])
 
 
 @pytest.mark.parametrize("container", ["portal", "indexer", "mirror", "store", "relayer", "relayer-evaluator"])
@@ -184,7 +188,7 @@ def test_website_container_is_unprivileged_and_has_exactly_its_services_settings
 
 
 def test_website_publishes_only_its_proxy_and_shows_its_key_only_to_the_relayer() -> None:
-    assert [name for name, one in WEBSITE.items() if "ports" in one] == ["proxy"]
+    assert [name for name, one in WEBSITE.items() if "ports" in one and "127.0.0.1" not in one["ports"][0]] == ["proxy"]
     assert [name for name, one in WEBSITE.items() if "./relayer:" in str(one.get("volumes"))] == ["relayer"]
 
 

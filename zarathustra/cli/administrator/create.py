@@ -1,4 +1,4 @@
-"""`zarathustra network create`: deploy a public network, and write the folder that runs its website."""
+"""`zarathustra network create`: write the folder that runs a network's website, and deploy on a public chain."""
 
 import asyncio
 import sys
@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
+from click.core import ParameterSource
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import (
@@ -20,8 +21,9 @@ from zarathustra.chain.public_chains import PUBLIC_CHAINS
 from zarathustra.chain.restaking.deploy import load_adapter_parameters
 from zarathustra.cli import start
 from zarathustra.cli.administrator.deploy import echo_step, finish_deployment
-from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, account_options, json_option
-from zarathustra.cli.hosting import image_option, parse_domain
+from zarathustra.cli.administrator.private import create_private
+from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, json_option, optional_account_options
+from zarathustra.cli.hosting import image_option, normalize_domain
 from zarathustra.cli.reader.config import adopt_network
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
@@ -33,11 +35,18 @@ from zarathustra.sdk.administration.website import WebsiteFolder
 from zarathustra.sdk.network.config import NetworkFile
 
 MAX_URLS_BYTES: Final = 16_384
+PRIVATE: Final = "private"
+PUBLIC_OPTIONS: Final = ("operators", "public_rpc_urls", "rpc_url_file", "preset", "usdc", "key_file")
 
 
 @click.command()
-@click.argument("domain", callback=parse_domain)
-@click.option("--chain", type=click.Choice(list(PUBLIC_CHAINS)), required=True, help="The chain to deploy on.")
+@click.argument("domain")
+@click.option(
+    "--chain",
+    type=click.Choice([PRIVATE, *PUBLIC_CHAINS]),
+    required=True,
+    help="The chain to deploy on. `private` runs one on your server, with play money.",
+)
 @click.option(
     "--operator",
     "operators",
@@ -49,8 +58,7 @@ MAX_URLS_BYTES: Final = 16_384
     "--public-rpc-url",
     "public_rpc_urls",
     multiple=True,
-    required=True,
-    help="An RPC endpoint without an API key, which is published for users. Can be repeated.",
+    help="An RPC endpoint without an API key, which is published for users. A public chain needs one or more.",
 )
 @click.option(
     "--rpc-url-file",
@@ -69,16 +77,45 @@ MAX_URLS_BYTES: Final = 16_384
 @image_option
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
 @json_option
-@account_options
-def create(domain: str, account: Account, parameters: Path | None, yes: bool, as_json: bool, **options: Any) -> None:
+@optional_account_options
+@click.pass_context
+def create(
+    context: click.Context,
+    /,
+    domain: str,
+    account: Account | None,
+    parameters: Path | None,
+    as_json: bool,
+    **options: Any,
+) -> None:
     """Deploy a network, and write the folder DOMAIN, in which `docker compose up -d` starts its website.
 
-    The network has every current format, pays prizes in ETH and USDC, and works as soon as its founding operators have
+    With --chain private, that starts a whole network on this server, and you need no account. On an intranet, DOMAIN
+    can be a URL without TLS, such as http://10.0.0.5.
+
+    On a public chain, the network pays prizes in ETH and USDC, and works as soon as its founding operators have
     registered. Your account pays for the deployment, and gets every role that --parameters does not give to another.
     If the command stops early, run it again with the same key: it pays only for the missing contracts.
     """
-    steps, folder = Steps(as_json=as_json), WebsiteFolder(Path(domain))
-    founding = _build_founding(domain, account, options)
+    steps = Steps(as_json=as_json)
+    if options["chain"] == PRIVATE:
+        for one in context.command.params:
+            if one.name in PUBLIC_OPTIONS and context.get_parameter_source(one.name) is ParameterSource.COMMANDLINE:
+                raise click.UsageError(f"{one.opts[0]} is only for a public chain")
+        create_private(domain, parameters, ":".join(options["image"]), steps)
+    elif not options["public_rpc_urls"]:
+        raise click.UsageError("Missing option '--public-rpc-url'.")
+    elif account is None:
+        raise click.UsageError("a public chain needs an account: run `zarathustra config init`, or pass --key-file")
+    else:
+        founding = _build_founding(normalize_domain(domain), account, options)
+        _create_public(founding, account, parameters, steps, options)
+
+
+def _create_public(
+    founding: Founding, account: Account, parameters: Path | None, steps: Steps, options: Mapping[str, Any]
+) -> None:
+    folder, as_json = WebsiteFolder(Path(founding.domain)), steps.as_json
     chosen = founding.build_parameters(load_toml(parameters, dict) if parameters else {})
     eigenlayer = load_adapter_parameters(parameters) if parameters else None
     urls = _read_urls(options["rpc_url_file"]) if options["rpc_url_file"] else founding.public_rpc_urls
@@ -86,7 +123,7 @@ def create(domain: str, account: Account, parameters: Path | None, yes: bool, as
     cost = asyncio.run(check_founding(founding, urls, parameters=chosen, eigenlayer=eigenlayer))
     _show_plan(steps, founding, chosen)
     steps.add("gas", f"up to about {format_ether(cost)}")
-    if not yes:
+    if not options["yes"]:
         if as_json or not sys.stdin.isatty():
             raise click.UsageError("cannot ask for confirmation here; nothing is missing, so add --yes to continue")
         click.confirm("continue", abort=True)

@@ -25,7 +25,7 @@ from zarathustra.cli.context import (
     signing_options,
 )
 from zarathustra.cli.history_gaps import build_gap_warning
-from zarathustra.cli.reader.config import NETWORK_SOURCE, NetworkSource
+from zarathustra.cli.reader.config import NETWORK_SOURCE, NetworkSource, private_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited, Withdrawn
@@ -161,6 +161,7 @@ def backup(context: click.Context, account: Account | None, file: Path, as_json:
 @account.command()
 @click.argument("file", required=False)
 @click.option("--network", type=NETWORK_SOURCE, metavar="URL|FILE", help="The network's website or its file.")
+@private_option
 @click.option(
     "--password-file",
     type=PASSWORD_FILE,

@@ -26,7 +26,7 @@ from zarathustra.cli.hosting import image_option, parse_domain
 from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.operator.stake import parse_stake, read_stake_token, run_with_account
 from zarathustra.cli.paying import open_payment, paying_once
-from zarathustra.cli.reader.config import NETWORK_SOURCE, adopt_network, find_or_create_profile
+from zarathustra.cli.reader.config import NETWORK_SOURCE, adopt_network, find_or_create_profile, private_option
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import Token, format_ether
@@ -78,6 +78,7 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
     metavar="URL|FILE",
     help="The network's website or its file.",
 )
+@private_option
 @click.option("--domain", callback=parse_domain, help="Your gateway's domain name. Compose then also runs a TLS proxy.")
 @click.option(
     "--kafka",

@@ -40,25 +40,39 @@ from zarathustra.sdk.accounts.profiles import (
 )
 from zarathustra.sdk.accounts.system_keyring import save_password
 from zarathustra.sdk.network.config import NetworkFile, load_network_file
-from zarathustra.sdk.network.published import fetch_network_file
+from zarathustra.sdk.network.published import fetch_network_file, validate_privacy
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore, read_address, save_ecdsa_keystore
+
+IS_PRIVATE: Final = "zarathustra.is_private"
 
 
 class NetworkSourceType(PlainFileType):
     """The path of a network file, or the URL of a website, whose network file is then downloaded."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        if isinstance(value, str) and "://" in value and not (ctx and ctx.resilient_parsing):
-            return asyncio.run(fetch_network_file(value))
+        is_private, is_completing = bool(ctx and ctx.meta.get(IS_PRIVATE)), bool(ctx and ctx.resilient_parsing)
+        if isinstance(value, str) and "://" in value and not is_completing:
+            return asyncio.run(fetch_network_file(value, is_private=is_private))
         try:
-            return super().convert(value, param, ctx)
+            path = super().convert(value, param, ctx)
         except click.BadParameter as error:
             self.fail(f"{error.message.rstrip('.')}. A website's URL starts with https://", param, ctx)
+        if not is_completing:
+            validate_privacy(load_network_file(path), is_private=is_private)
+        return path
 
 
 NETWORK_SOURCE: Final = NetworkSourceType(exists=True, dir_okay=False)
 NetworkSource = Path | NetworkFile
+private_option: Final = click.option(
+    "--private",
+    is_flag=True,
+    is_eager=True,  # NETWORK_SOURCE reads it
+    expose_value=False,
+    callback=lambda context, _parameter, value: context.meta.update({IS_PRIVATE: value}),
+    help="Accept a private network, whose servers may be on your intranet and use plain HTTP.",
+)
 
 
 @click.group()
@@ -74,6 +88,7 @@ def config() -> None:
     metavar="URL|FILE",
     help="The network's website or its file. The profile stores a copy.",
 )
+@private_option
 @click.option("--key-file", type=FILE, help="Your web3 v3 keystore. If omitted, a new key is generated.")
 @click.option(
     "--password-file", type=PASSWORD_FILE, help="A file with the key's password. If omitted, you are prompted."
@@ -182,7 +197,15 @@ def keep_password_command(account: Account, as_json: bool) -> None:
     echo_command_result({"address": address}, {"kept": f"the password of {format_address(address)}"}, as_json=as_json)
 
 
-@click.group(commands=LazyCommands({"create": "zarathustra.cli.administrator.create:create"}))
+@click.group(
+    commands=LazyCommands(
+        {
+            "create": "zarathustra.cli.administrator.create:create",
+            "admit": "zarathustra.cli.administrator.private:admit",
+            "bootstrap": "zarathustra.cli.administrator.private:bootstrap",
+        }
+    )
+)
 def network() -> None:
     """Join, list and create networks."""
 
@@ -190,6 +213,7 @@ def network() -> None:
 @network.command()
 @click.argument("name")
 @click.argument("file", type=NETWORK_SOURCE, metavar="URL|FILE")
+@private_option
 @json_option
 def add(name: str, file: NetworkSource, as_json: bool) -> None:
     """Save a network, from its website's URL or its file, as the profile NAME with your current key.

@@ -110,7 +110,7 @@ class Founding:
         usdc = f",{format_address(self.usdc)}={self.funding.usdc_bonds}" if self.usdc else ""
         return {
             "MAX_BONDS": f"ETH={self.funding.eth_bonds}{usdc}",
-            "SCORING_HOURS": f"{max(1, parameters.claim_time_s / 3_600 / 2):g}",
+            "SCORING_HOURS": compute_scoring_hours(parameters),
             **self.funding.relayer_settings,
         }
 
@@ -160,6 +160,11 @@ class Founding:
             **({"timelock": timelock} if has_timelock else {}),
             **(TEST_PRESET if self.has_test_preset else {}),
         }
+
+
+def compute_scoring_hours(parameters: DeploymentParameters) -> str:
+    """Return the relayer's SCORING_HOURS, which is half of the claim period."""
+    return f"{max(1, parameters.claim_time_s / 3_600 / 2):g}"
 
 
 async def check_founding(

@@ -1,7 +1,7 @@
 """The Docker Compose project that runs a network's website: the portal, a relayer and a TLS proxy."""
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -19,7 +19,12 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
 from zarathustra.system.atomic_files import PRIVATE, SHARED, replace_file
 
-TEMPLATES: Final = {"compose.yaml": "compose.website.yaml", "Caddyfile": "Caddyfile"}
+TEMPLATES: Final = {
+    "compose.yaml": "compose.website.yaml",
+    "Caddyfile": "Caddyfile",
+    "prometheus.yaml": "prometheus.yaml",
+    "alerts.yaml": "../k8s/charts/zarathustra/monitoring/alerts.yaml",
+}
 MOUNTED: Final = ("relayer", "public", "private")  # the first to be created marks the folder as ours
 SETTINGS_HEADER: Final = "# Settings of the {}, from docs/reference/settings.md. `docker compose up -d` applies them.\n"
 
@@ -33,6 +38,10 @@ class WebsiteFolder:
     @property
     def network_file(self) -> Path:
         return self.path / "public" / FILE_NAME
+
+    @property
+    def deployment_file(self) -> Path:
+        return self.path / "public" / "deployment.json"
 
     @property
     def relayer_address(self) -> Address:
@@ -53,33 +62,44 @@ class WebsiteFolder:
         """Write the files that do not depend on the contracts, so that an unwritable folder costs no gas."""
         for name in MOUNTED:
             (self.path / name).mkdir(mode=0o755 if name == "public" else 0o700, parents=True, exist_ok=True)
-        if not self._relayer_key.exists():
-            password = self._relayer_key.with_name("password")
-            replace_file(password, secrets.token_hex(32).encode(), mode=PRIVATE)
-            cost = KeystoreCost.DEVELOPMENT  # 256 random bits need no stretching
-            save_ecdsa_keystore(self._relayer_key, EcdsaSecretKey.generate(), read_password_file(password), cost=cost)
-        for name, template in TEMPLATES.items():
-            self._write(name, (templates / template).read_text(encoding="utf-8"))
-        (self.path / "Caddyfile").chmod(0o644)  # Caddy runs as another user, whatever our umask is
+        create_service_key(self._relayer_key)
+        self._copy(templates, TEMPLATES)
         self._write(".gitignore", "/private\n/relayer\n/*.env\n")
         self._write("private/rpc-urls", ",".join(rpc_urls), mode=PRIVATE)
         self._write(f"private/{DENYLIST}", "")
 
     def finish(self, founding: Founding, record: DeploymentRecord, *, image: str) -> None:
         """Write the network file and the settings, once the contracts are deployed."""
-        self._write("public/deployment.json", dump_record(record))
+        replace_file(self.deployment_file, dump_record(record).encode(), mode=SHARED)
         project = f"zarathustra-{record.deployment.attestation_center.hex()[:8]}"  # a new network needs new volumes
         compose = {"COMPOSE_PROJECT_NAME": project, "DOMAIN": founding.domain, "RUNTIME_IMAGE": image}
         self._write(".env", format_variables({**compose, "KEYS_UID": str(find_uid())}))
-        settings = {
-            "portal": {"PUBLIC_EXPLORER_URL": founding.chain.explorer_url},
-            "relayer": founding.build_relayer_settings(record.parameters),
-        }
-        for service, variables in settings.items():
-            self._write(f"{service}.env", SETTINGS_HEADER.format(service) + format_variables(variables), mode=PRIVATE)
+        self._write_settings(
+            portal={"PUBLIC_EXPLORER_URL": founding.chain.explorer_url},
+            relayer=founding.build_relayer_settings(record.parameters),
+        )
         # Last, because the command refuses to run again once this file exists.
         self._write(f"public/{FILE_NAME}", dump_network(founding.build_network_file(record)))
         give_to_containers(*(self.path / name for name in MOUNTED))
 
+    def _copy(self, templates: Path, names: Mapping[str, str]) -> None:
+        for name, template in names.items():
+            self._write(name, (templates / template).read_text(encoding="utf-8"))
+            (self.path / name).chmod(0o644)  # Caddy and Prometheus run as other users, whatever our umask is
+
+    def _write_settings(self, **settings: Mapping[str, str]) -> None:
+        for service, variables in settings.items():
+            self._write(f"{service}.env", SETTINGS_HEADER.format(service) + format_variables(variables), mode=PRIVATE)
+
     def _write(self, name: str, text: str, *, mode: int = SHARED) -> None:
         replace_file(self.path / name, text.encode(), mode=mode)
+
+
+def create_service_key(keystore: Path) -> None:
+    """Generate a keystore unless it exists, with a random password in the file `password` next to it."""
+    if not keystore.exists():
+        keystore.parent.mkdir(mode=0o700, exist_ok=True)
+        password = keystore.with_name("password")
+        replace_file(password, secrets.token_hex(32).encode(), mode=PRIVATE)
+        cost = KeystoreCost.DEVELOPMENT  # 256 random bits need no stretching
+        save_ecdsa_keystore(keystore, EcdsaSecretKey.generate(), read_password_file(password), cost=cost)

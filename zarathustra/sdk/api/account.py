@@ -219,13 +219,14 @@ class Zarathustra(Connection):
         self.act(lambda client, _tickets: set_display_name(client, name, members=members))
 
 
-def connect(url: str, *, secret: str | PathLike[str] | None = None) -> Zarathustra:
+def connect(url: str, *, secret: str | PathLike[str] | None = None, private: bool = False) -> Zarathustra:
     """Connect to the network behind a website. This needs no setup, and saves nothing.
 
     Args:
         url: The website's address, such as "https://ml.example.org".
         secret: Your account's secret, or the path of the file from `save_secret`. By default, the active profile's
             account is used. If there is none, `save_secret` or your first free entry creates one.
+        private: Whether this is a private network, whose servers may be on your intranet and use plain HTTP.
 
     Raises:
         Invalid: The website serves no network file, or the secret is mistyped.
@@ -236,6 +237,7 @@ def connect(url: str, *, secret: str | PathLike[str] | None = None) -> Zarathust
         print(account.project(2).submit("predictions.csv"))
     """
     key = None if secret is None else load_secret(secret)
-    account = Zarathustra._open_file(run_sync(fetch_network_file(url)), Profile() if key else load_profile(), getpass)
+    file = run_sync(fetch_network_file(url, is_private=private))
+    account = Zarathustra._open_file(file, Profile() if key else load_profile(), getpass)
     account._key = key
     return account

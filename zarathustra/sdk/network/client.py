@@ -103,7 +103,9 @@ async def open_reader(network: Network, rpc: Rpc | None = None) -> AsyncIterator
             rpc = await stack.enter_async_context(HttpRpc(network.rpc_urls, chain_id=network.deployment.chain_id))
         endpoints = list_endpoints(network.ipfs_api_url, network.ipfs_gateway_urls)
         ipfs = await stack.enter_async_context(Fetcher(endpoints)) if endpoints else None
-        pool = open_pool(rpc, network.deployment, may_be_local=network.allows_local_gateways)
+        pool = open_pool(
+            rpc, network.deployment, may_be_local=network.allows_local_gateways, networks=network.private_ranges
+        )
         gateways = await stack.enter_async_context(pool)
         yield Reader(
             network=network,

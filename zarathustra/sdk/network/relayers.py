@@ -18,7 +18,10 @@ T = TypeVar("T")
 def list_relayers(network: Network, *, first: str = "") -> list[RelayerClient]:
     """Return a client for each of the network's relayers, starting with the one whose URL is `first`."""
     urls = sorted(network.relayers, key=lambda url: url != first)
-    return [RelayerClient(url, network.deployment, may_be_local=network.is_local) for url in urls]
+    return [
+        RelayerClient(url, network.deployment, may_be_local=network.is_local, networks=network.private_ranges)
+        for url in urls
+    ]
 
 
 async def sign_in(client: Client, relayer: RelayerClient) -> RelayedAccount:

@@ -45,7 +45,10 @@ async def probe_gateway(reader: Reader, operator: OperatorId, url: str) -> bool:
     not name this deployment and this signing address.
     """
     domain = Domain(reader.deployment.chain_id, reader.deployment.attestation_center)
-    async with GatewayClient(domain, may_be_local=reader.network.allows_local_gateways) as client:
+    network = reader.network
+    async with GatewayClient(
+        domain, may_be_local=network.allows_local_gateways, networks=network.private_ranges
+    ) as client:
         post = build_post(client, await client.verify(Peer(normalize_url(url), {operator: Wei(0)})))
         if await is_blocked_by_proxy(post, MAX_ARTEFACT_BYTES):
             raise Retry(Reason.GATEWAY_FAILED, f"the gateway's proxy refuses uploads: {RAISE_LIMIT}", url=url)

@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
+from zarathustra.core.ssrf import PRIVATE_RANGES
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.engines import list_known_engines
@@ -65,6 +66,7 @@ def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mappi
         "IPFS_GATEWAY_URLS": ",".join(network.ipfs_gateway_urls),
         "FORMATS": ",".join(network.network.required_formats),
         "LARGE": "true" if any(engine.is_large for engine in list_known_engines(network.engines)) else "",
+        "PEER_NETWORKS": PRIVATE_RANGES if network.is_private else "",
         **(_list_kafka_settings(bus) if bus else {}),
         **overrides,
     }

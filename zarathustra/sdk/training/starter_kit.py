@@ -91,7 +91,7 @@ async def build_starter_kit(
         return {}
     obstacle = (await fetch_offer(reader, project_id, project)).obstacle
     token = await reader.tokens.fetch(project.token)
-    brief = _build_brief(project_id, project, about, measure, token)
+    brief = replace(_build_brief(project_id, project, about, measure, token), is_private=reader.network.is_private)
     if spec.has_open_architecture:
         limits = spec.open_architecture
         brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(spec.attachments))

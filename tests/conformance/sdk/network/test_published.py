@@ -1,6 +1,7 @@
 """Tests of downloading a website's network file."""
 
 import json
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -14,14 +15,14 @@ from zarathustra.sdk.network.published import fetch_network_file, parse_secure_u
 FILE = NetworkFile(("https://rpc.example",), "https://ipfs.example", build_record())
 
 
-async def fetch(text: str, path: str = "") -> NetworkFile:
+async def fetch(text: str, path: str = "", **options: bool) -> NetworkFile:
     async def respond(_request: web.Request) -> web.Response:
         return web.Response(text=text)
 
     app = web.Application()
     app.router.add_get("/network.json", respond)
     async with test_utils.TestServer(app) as server:
-        return await fetch_network_file(f"http://127.0.0.1:{server.port}{path}")
+        return await fetch_network_file(f"http://127.0.0.1:{server.port}{path}", **options)
 
 
 @pytest.mark.parametrize("path", ["", "/", "/network.json"])
@@ -55,3 +56,22 @@ def test_remote_file_may_name_only_remote_tls_endpoints(changes: dict) -> None:
     validate_remote_endpoints(FILE)
     with pytest.raises(Invalid, match="network file"):
         validate_remote_endpoints(replace(FILE, **changes))
+
+
+async def test_network_is_private_only_if_its_file_and_the_user_say_so() -> None:
+    private = replace(FILE, is_private=True)
+    assert await fetch(dump_network(private), is_private=True) == private
+    with pytest.raises(Invalid, match="add --private"):
+        await fetch(dump_network(private))
+    with pytest.raises(Invalid, match="not a private network"):
+        await fetch(dump_network(FILE), is_private=True)
+
+
+@pytest.mark.parametrize(("host", "is_allowed"), [("10.1.2.3", True), ("[fd00::1]", True), ("169.254.1.1", False)])
+def test_only_a_private_network_may_name_intranet_addresses(host: str, is_allowed: bool) -> None:
+    file = replace(FILE, rpc_urls=(f"https://{host}",))
+    assert file.network.private_ranges == ()
+    with pytest.raises(Invalid, match="not public"):
+        validate_remote_endpoints(file)
+    with nullcontext() if is_allowed else pytest.raises(Invalid, match="not public"):
+        validate_remote_endpoints(replace(file, is_private=True))

@@ -1,0 +1,109 @@
+# Turns the website into a whole network on one server, by adding a private chain and one operator.
+# `zarathustra network create --chain private` copies this file into the network's folder (docs/guides/one-server.md).
+# There, compose.yaml is the website's file, and compose.operator.yaml is the operators' file.
+
+x-website: &website {file: compose.yaml}
+x-public: &public ./public:/run/public:ro,z
+x-founded: &founded {founding: {condition: service_completed_successfully}}
+x-operator-file: &operator-file {file: compose.operator.yaml}
+
+x-operator: &operator
+  depends_on: *founded
+  environment: {DEPLOYMENT_FILE: /run/public/deployment.json}
+  volumes: [*public]
+
+services:
+  chain:
+    extends: {<<: *website, service: relayer-evaluator} # for its lack of privileges
+    command: [services.chain]
+    environment:
+      DATA_DIR: /var/lib/zarathustra/chain
+      CHAIN_ID: ${CHAIN_ID:?}
+      FUNDED_ACCOUNTS: ${FUNDED_ACCOUNTS:?}
+    networks: !override [default, web]
+    volumes: ["chain:/var/lib/zarathustra"]
+
+  founding: # deploys the contracts and registers the operator; later, it only checks them
+    extends: {<<: *website, service: topics}
+    depends_on: !override {chain: {condition: service_healthy}}
+    entrypoint: [python, -m]
+    command: [zarathustra.cli, network, bootstrap, /run, "--url=${URL:?}", "--chain-id=${CHAIN_ID}"]
+    volumes: ["./public:/run/public:z", "./administrator:/run/administrator:ro,z", "./operator:/run/operator:ro,z"]
+
+  # ---- the website
+
+  proxy:
+    environment: {DOMAIN: "${URL}"}
+    networks: {web: {aliases: ["${DOMAIN}"]}} # our services reach the gateway by its public URL
+    ports: !override ["${HTTP_PORT}:${HTTP_PORT}", "${WEB_PORT}:${WEB_PORT}"]
+    volumes: ["./private.caddy:/run/private.caddy:ro,z"]
+
+  broker:
+    environment: {KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: "1"} # no replica could restore what a power cut takes
+
+  topics:
+    command: [zarathustra.cli, topics, --profile=single, "--operator=${OPERATORS:?}"]
+
+  indexer:
+    depends_on: *founded
+    environment: {CONFIRMATIONS: "0"} # the chain has no reorgs
+
+  portal:
+    depends_on: *founded
+    environment: {PUBLIC_URL: "${URL}", PEER_NETWORKS: "${PEER_NETWORKS}"}
+
+  relayer:
+    depends_on: *founded
+    environment: {PUBLIC_URL: "${URL}/relayer", PEER_NETWORKS: "${PEER_NETWORKS}"}
+
+  prometheus: {networks: [operator-scoring]}
+
+  mirror: {profiles: [unused]} # the website shares the operator's broker and store
+
+  # ---- the operator
+
+  gateway:
+    extends: {<<: *website, service: mirror}
+    depends_on: *founded
+    environment:
+      MIRROR: "false"
+      OPERATORS: ${OPERATORS}
+      PUBLIC_LISTEN: "0.0.0.0:9108"
+      PEER_NETWORKS: ${PEER_NETWORKS}
+      CLIENT_ADDRESS_HEADER: X-Forwarded-For
+    networks: [default, web]
+
+  evaluator:
+    extends: {<<: *operator-file, service: evaluator}
+    depends_on: !reset {}
+    networks: !override [operator-scoring]
+
+  performer:
+    <<: *operator
+    extends: {<<: *operator-file, service: performer}
+    networks: !override [default, operator-scoring]
+
+  validator:
+    <<: *operator
+    extends: {<<: *operator-file, service: validator}
+    networks: !override [default, operator-scoring]
+
+  aggregator:
+    <<: *operator
+    extends: {<<: *operator-file, service: aggregator}
+    networks: !override [default]
+
+networks:
+  operator-scoring: {internal: true}
+
+# All data is below this folder, so a copy of the folder is a backup, and `down --volumes` deletes nothing.
+volumes:
+  broker: {driver: local, driver_opts: {type: none, o: bind, device: ./data/broker}}
+  certificates: {driver: local, driver_opts: {type: none, o: bind, device: ./data/certificates}}
+  chain: {driver: local, driver_opts: {type: none, o: bind, device: ./data/chain}}
+  mirror: {driver: local, driver_opts: {type: none, o: bind, device: ./data/mirror}}
+  portal: {driver: local, driver_opts: {type: none, o: bind, device: ./data/portal}}
+  relayer: {driver: local, driver_opts: {type: none, o: bind, device: ./data/relayer}}
+  store: {driver: local, driver_opts: {type: none, o: bind, device: ./data/store}}
+  table: {driver: local, driver_opts: {type: none, o: bind, device: ./data/table}}
+  votes: {driver: local, driver_opts: {type: none, o: bind, device: ./data/votes}}

@@ -1,0 +1,78 @@
+"""The administrator's transactions on a private chain: its first contracts and operator, and play money for hosts."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final
+
+from zarathustra.chain import abi
+from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.deployments.deploy_parameters import load_parameters
+from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, load_record
+from zarathustra.chain.deployments.factory import Step
+from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.port import Receipt
+from zarathustra.chain.sending.flights import Transaction
+from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.stored import OperatorStatus
+from zarathustra.core.types import Address, Wei
+from zarathustra.formats.architecture import EXACT, FLOAT32
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.administration.deployer import deploy_contracts
+from zarathustra.sdk.administration.founding import RELAYER_PATH
+from zarathustra.sdk.administration.private_network import PrivateFolder
+from zarathustra.sdk.network.client import Client, open_client
+from zarathustra.sdk.network.config import NetworkFile, dump_network
+from zarathustra.sdk.operators.gateway import publish_gateway
+from zarathustra.sdk.operators.joining import register_keys
+from zarathustra.system.atomic_files import SHARED, replace_file
+
+RPC_PATH, GATEWAY_PATH = "/rpc", "/gateway"  # as in deploy/compose/private.caddy
+FOUNDING_STAKES: Final = 1_000  # minimum stakes, so that operators who join and then vanish cannot block the quorum
+
+
+async def bootstrap_network(
+    folder: PrivateFolder, url: str, *, rpc_url: str, chain_id: int, on_step: Callable[[Step, Receipt], None]
+) -> None:
+    """Deploy the contracts, register the operator, and write the network file. Finished steps are skipped.
+
+    Raises Invalid(WRONG_DEPLOYMENT) if the chain has lost the contracts.
+    """
+    key, keys = folder.load_administrator_key(), folder.operator
+    if not folder.deployment_file.exists():
+        parameters = load_parameters(folder.parameters_file)
+        deployed = await deploy_contracts([rpc_url], key, parameters, chain_id=chain_id, on_step=on_step)
+        replace_file(folder.deployment_file, dump_record(deployed).encode(), mode=SHARED)
+    file = build_network_file(url, record := load_record(folder.deployment_file))
+    async with open_client(replace(file.network, rpc_urls=(rpc_url,)), key) as client:
+        await validate_deployment(client.reader.rpc, record)
+        if folder.network_file.exists():
+            return
+        standing = await fetch_standing(client.reader.rpc, record.deployment, keys.operator_id)
+        if standing.record.status is OperatorStatus.NONE:
+            stake = Wei(FOUNDING_STAKES * record.parameters.min_stake)
+            await register_keys(client, keys, stake=stake, stake_token=record.parameters.stake_token)
+        await publish_gateway(client, keys.operator_id, url + GATEWAY_PATH, is_checked=False)  # it starts after us
+    replace_file(folder.network_file, dump_network(file).encode(), mode=SHARED)
+
+
+def build_network_file(url: str, record: DeploymentRecord) -> NetworkFile:
+    return NetworkFile(
+        rpc_urls=(url + RPC_PATH,),
+        ipfs_api_url="",
+        record=record,
+        engines=(FLOAT32, EXACT),
+        formats=OPT_IN_FORMATS,
+        relayers=(url + RELAYER_PATH,),
+        is_private=True,
+    )
+
+
+async def admit_account(client: Client, account: Address, balance: Wei, *, as_operator: bool) -> Wei:
+    """Top an account up to `balance`, and return what it has. With `as_operator`, it may also register an operator."""
+    reader = client.reader
+    if (held := await reader.market.fetch_balance(account)) < balance:
+        await client.sender.send(Transaction(account, b"", Wei(balance - held)))
+    admitted = ViewCall(reader.deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (account,))
+    if as_operator and not admitted.parse(await fetch_view(reader.rpc, admitted))[0]:
+        await client.governance.admit(account)
+    return max(held, balance)

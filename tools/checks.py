@@ -84,6 +84,7 @@ NIGHTLY_NETWORK_TESTS = {
     "examples": ["e2e/devnet/test_examples.py"],
     "pretrained": ["e2e/devnet/test_pretrained.py"],
     "rehearsal": ["e2e/deploy/test_rehearsal.py"],
+    "one-server": ["e2e/deploy/test_one_server.py"],
     "kubernetes": ["k8s"],
 }
 
@@ -141,7 +142,7 @@ def build_nightly_checks() -> list[Check]:
             "contracts-other", "--no-match-path", f"test/{{{','.join(CONTRACT_PARTS.values())},invariants/*}}"
         ),
         *(_python(f"invariants-{part}", "-m", campaign.__name__, part, cores=CORES) for part in campaign.PARTS),
-        *(Check(name, SLOW, tests[name], cores=CORES) for name in NIGHTLY_NETWORK_TESTS),
+        *(Check(name, SLOW, tests[name], cores=CORES, deadline_s=GATE_DEADLINE_S) for name in NIGHTLY_NETWORK_TESTS),
         _python("lowest-versions", "-m", "tools.lowest", cores=CORES),
         _python("chaos", "-m", "devnet", "chaos", cores=CORES),
         *(_python(suite, "-m", "tools.containers", "test", suite, "-q", cores=CORES) for suite in SUITES),

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import socket
 import sys
 import urllib.request
 from dataclasses import dataclass
@@ -13,7 +14,7 @@ from devnet.parts.anvil_program import fetch_anvil
 from devnet.parts.provider import Limits, serve_provider
 from devnet.token import USDC_CONTRACT, load_token_abi
 from tests.kit.containers.terminal import wait_until_empty
-from tests.kit.rehearsal.internet import ADDRESSES, ZONE, get_root_certificate, spawn
+from tests.kit.rehearsal.internet import ADDRESSES, ZONE, spawn
 from zarathustra.chain.abi import encode_call
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.public_chains import SEPOLIA
@@ -52,7 +53,7 @@ class Chain:
         call("anvil_setCode", USDC, code)
         self.set_base_fee(0.1)
         spawn([sys.executable, "-m", __name__, str(self.folder / "rpc")], self.folder / "rpc" / "provider.log")
-        wait_until_empty(lambda: get_root_certificate(self.folder).chmod(0o644))
+        wait_until_empty(lambda: socket.create_connection((ADDRESSES["rpc"], 443)).close())
 
     def set_base_fee(self, gwei: float) -> None:
         self._tell_miner("base-fee", hex(round(gwei * 10**9)))

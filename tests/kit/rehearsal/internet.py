@@ -18,6 +18,7 @@ ZONE: Final = "example.internal"
 PUBLIC_PREFIX, PRIVATE_PREFIX = "192.88.99", "10.77"
 SERVERS: Final = ("rpc", "ml", "ann", "bob", "cy")
 ADDRESSES: Final = {name: f"{PUBLIC_PREFIX}.{number}" for number, name in enumerate(SERVERS, 1)}
+ADDRESSES["lab"] = "10.78.0.1"  # a network on one server, in an intranet
 HOSTS: Final = {f"{name}.{ZONE}": address for name, address in ADDRESSES.items()}
 BRIDGE: Final = "rehearsal0"
 AUTHORITY: Final = Path("caddy/pki/authorities/local")
@@ -31,7 +32,7 @@ done
 """
 
 
-def rehearse(folder: Path, *, in_containers: bool) -> None:
+def rehearse(folder: Path, *arguments: str, program: str = "journey", in_containers: bool) -> None:
     """Run the journey in new namespaces, which end all its processes. Containers use the isolated node's network."""
     path = os.pathsep.join(
         filter(None, (str(Path(sys.executable).parent), os.getenv("WEB_PROGRAMS"), os.environ["PATH"]))
@@ -43,12 +44,16 @@ def rehearse(folder: Path, *, in_containers: bool) -> None:
     journey = (
         sys.executable,
         "-um",
-        "tests.kit.rehearsal.journey",
+        f"tests.kit.rehearsal.{program}",
         folder,
         "containers" if in_containers else "processes",
+        *arguments,
     )
     command = ("setpriv", "--pdeathsig=KILL", "unshare", *namespaces, "bash", "-c", RESUMING, folder, *journey)
-    status = subprocess.run(command, cwd=ROOT, env={**os.environ, "PATH": path}, check=False).returncode  # noqa: S603
+    create_authority(folder, path)
+    own = {"PATH": path, "SSL_CERT_FILE": str(get_root_certificate(folder)), "no_proxy": "*"}
+    own["XDG_CONFIG_HOME"] = str(folder / "config")
+    status = subprocess.run(command, cwd=ROOT, env=os.environ | own, check=False).returncode  # noqa: S603
     assert status == 0, f"the logs are in {folder}"
 
 
@@ -60,6 +65,7 @@ def create_internet(folder: Path, *, own_servers: tuple[str, ...]) -> None:
         run("ip", "link", "add", BRIDGE, "up", "address", "02:00:00:00:00:01", "type", "bridge")
     for address in (f"{PRIVATE_PREFIX}.0.1/16", *(f"{ADDRESSES[name]}/24" for name in own_servers)):
         run("ip", "address", "replace", address, "dev", BRIDGE)
+    run("ip", "route", "replace", ADDRESSES["lab"], "dev", BRIDGE)
     run("mount", "--bind", write_hosts(folder / "hosts", {}), "/etc/hosts")
     for store in filter(os.path.exists, ("/etc/ssl", "/etc/pki", "/usr/local/share/ca-certificates")):
         run("mount", "--bind", "--read-only", store, store)  # Caddy tries to install a CA that is not trusted yet
@@ -72,8 +78,16 @@ def write_hosts(path: Path, neighbours: dict[str, str]) -> Path:
     return path
 
 
+def create_authority(folder: Path, path: str) -> None:
+    """Have Caddy generate the CA, which it does even when it only validates a configuration."""
+    (home := folder / "rpc").mkdir()
+    validate = ("caddy", "validate", "--adapter=caddyfile", "--config=-")
+    run("env", f"PATH={path}", f"XDG_DATA_HOME={home}", *validate, stdin=f"rpc.{ZONE}\n")
+    get_root_certificate(folder).chmod(0o644)
+
+
 def get_root_certificate(folder: Path) -> Path:
-    """Return the certificate of the CA, which the RPC provider's Caddy has created."""
+    """Return the certificate of the CA."""
     return folder / "rpc" / AUTHORITY / "root.crt"
 
 

@@ -4,14 +4,13 @@
 """
 
 import json
-import os
 import re
 import shlex
 import sys
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
@@ -22,7 +21,7 @@ from tests.kit.containers.terminal import wait_until_empty
 from tests.kit.pages import SCRIPT, find_missing
 from tests.kit.paths import ROOT
 from tests.kit.rehearsal.chain import NODE_URL, Chain
-from tests.kit.rehearsal.internet import SERVERS, ZONE, create_internet, get_root_certificate
+from tests.kit.rehearsal.internet import SERVERS, ZONE, create_internet
 from tests.kit.rehearsal.servers import Containers, Processes
 from tests.kit.rehearsal.terminal import type_command
 from zarathustra.cli.running import read
@@ -31,7 +30,7 @@ from zarathustra.signing.keystore import read_address
 
 PAGE: Final = (ROOT / "docs" / "guides" / "open-a-network.md").read_text(encoding="utf-8")
 COMMAND: Final = re.compile(r"^(\w+)\$ ((?:.*\\\n)*.*)\n((?:(?!\w+\$ |```).*\n)*)", re.MULTILINE)
-COMPOSE: Final = re.compile(r"(?:\(cd (\S+) && )?docker compose (.*?)\b((?:up|exec) [^)]*)\)?")
+COMPOSE: Final = re.compile(r"(?:\(cd (\S+) && )?docker compose (.*?)\b((?:up|exec|stop)\b[^)]*)\)?")
 OPERATORS: Final = ("ann", "bob", "cy")
 MACHINES: Final = {"founder": ("ml",), "operator": OPERATORS, "owner": ("owner",), "entrant": ("entrant",)}
 API_KEY: Final = "0123456789abcdef0123456789abcdef"
@@ -43,6 +42,7 @@ WAIT_SECONDS: Final = 600
 class Journey:
     def __init__(self, folder: Path, *, in_containers: bool) -> None:
         self.folder = folder
+        self._once = partial(run_once, folder)
         self.chain = Chain(folder)
         self.website = folder / "ml" / f"ml.{ZONE}"
         self.servers = {name: (Containers if in_containers else Processes)(folder, name) for name in ("ml", *OPERATORS)}
@@ -73,12 +73,7 @@ class Journey:
     def create_world(self) -> None:
         create_internet(self.folder, own_servers=self._own_servers)
         self.chain.start()
-        for home in (self.folder / name for names in MACHINES.values() for name in names):
-            home.mkdir()
-            for name in ("deploy", "devnet"):  # everybody works in a clone
-                (home / name).symlink_to(ROOT / name)
-        for name, code in SCRIPT.findall((ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")):
-            (self.folder / "entrant" / name).write_text(code)
+        create_homes(self.folder, [name for names in MACHINES.values() for name in names])
 
     def fund_founders(self) -> None:
         assert "3 ETH and 2,000 USDC for you, and 1.3 ETH for each operator" in PAGE
@@ -174,12 +169,24 @@ class Journey:
         network = replace(load_network_file(self.website / "public" / "network.json").network, rpc_urls=(NODE_URL,))
         return read(network, lambda reader: reader.holdout.fetch_competition(PROJECT))
 
-    def _once(self, name: str, step: Callable[[], str | None]) -> None:
-        record = self.folder / "done" / name
-        if not record.exists():
-            record.parent.mkdir(exist_ok=True)
-            record.write_text(step() or "")
-            sys.stdout.write(f"{time.strftime('%X')} done: {name}\n")
+
+def create_homes(folder: Path, names: Iterable[str]) -> None:
+    """Create each person's home folder, and give the entrant the tutorial's scripts."""
+    for home in (folder / name for name in names):
+        home.mkdir()
+        for name in ("deploy", "devnet"):  # everybody works in a clone
+            (home / name).symlink_to(ROOT / name)
+    for name, code in SCRIPT.findall((ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")):
+        (folder / "entrant" / name).write_text(code)
+
+
+def run_once(folder: Path, name: str, step: Callable[[], str | None]) -> None:
+    """Run a step and save its output, unless an earlier run has finished it."""
+    record = folder / "done" / name
+    if not record.exists():
+        record.parent.mkdir(exist_ok=True)
+        record.write_text(step() or "")
+        sys.stdout.write(f"{time.strftime('%X')} done: {name}\n")
 
 
 def _wait_for(condition: Callable[[], object]) -> None:
@@ -200,5 +207,4 @@ def _fetch_status(path: str, host: str) -> int:
 
 
 if __name__ == "__main__":
-    os.environ |= {"SSL_CERT_FILE": str(get_root_certificate(Path(sys.argv[1]))), "no_proxy": "*"}
     Journey(Path(sys.argv[1]), in_containers=sys.argv[2] == "containers").run()

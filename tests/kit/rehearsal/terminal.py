@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.kit.containers.terminal import DEADLINE_S, CommandError, wait_until_empty
+from tests.kit.paths import ROOT
 
 PASSWORD_PROMPT: Final = re.compile(rb"(Password of \S+|Repeat for confirmation): ?\Z")
 QUESTION: Final = re.compile(rb"\[y/N\]: \Z")
@@ -16,7 +17,11 @@ QUESTION: Final = re.compile(rb"\[y/N\]: \Z")
 
 def type_command(command: str, home: Path) -> str:
     """Run a shell command in an otherwise empty environment, and return its output. Raises CommandError."""
-    environment = {"HOME": str(home), **{name: os.environ[name] for name in ("PATH", "SSL_CERT_FILE")}}
+    environment = {
+        "HOME": str(home),
+        **{name: os.environ[name] for name in ("PATH", "SSL_CERT_FILE")},
+        "PYTHONPATH": str(ROOT),
+    }
     keyboard, terminal = pty.openpty()
     printed, answered = b"", 0
     with subprocess.Popen(  # noqa: S603

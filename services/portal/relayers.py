@@ -149,6 +149,11 @@ class Relayers:
         is_open = project.entry is PREDICTIONS and not project.obstacle and self._has_public_node
         return is_open and bool(self.find_free_entry(project)) and self.takes_encrypted(project)
 
+    def takes_resent(self, project: Project) -> bool:
+        """Return whether a visitor without a wallet can send a file again now, in case it could not be decrypted."""
+        has_claims = project.competition is not None and project.competition.phase == "CLAIMS"
+        return has_claims and project.entry is PREDICTIONS and self._has_public_node and self.takes_encrypted(project)
+
     def has_board(self, project_id: int) -> bool:
         """Return whether a relayer keeps a public leaderboard for a running competition."""
         return any(project_id in one.offers and one.offers[project_id].has_leaderboard for one in self._relayers)

@@ -37,6 +37,7 @@ import {
 
 import { abi as holdoutAbi } from "../../../zarathustra/chain/abi/Holdout.json";
 import { abi as marketAbi } from "../../../zarathustra/chain/abi/ModelSubmission.json";
+import { GAS_FLOORS, GAS_MARGIN_PERCENT, MAX_COUNTED_PENDING, PENDING_GAS, SLOT_PROBE } from "./gas.js";
 
 const POLL_MS = 1_000;
 const REJECTED = 4001; // EIP-1193
@@ -48,15 +49,6 @@ const ETHER = { symbol: "ETH", decimals: 18 };
 const SYMBOL = /^[A-Za-z][A-Za-z0-9.]{0,11}$/;
 const RESERVED_SYMBOL = /^(eth|ether|gwei|wei|units)\.*$/i;
 const MAX_DECIMALS = 36;
-
-// Gas limits as in zarathustra/core/gas_costs.py. These calls cost more if the queue moves after the estimate.
-const GAS_MARGIN_PERCENT = 25n;
-const OPENING = { execution: 140_000n, slots: 5n };
-const GAS_FLOORS = { reveal: OPENING, advance: OPENING, commit: { execution: 90_000n, slots: 4n } };
-// A constructor that returns the gas of filling a storage slot, which depends on the chain's fork.
-const SLOT_PROBE = { data: "0x5a60015f555a90035f5260205ff3", gas: numberToHex(10_000_000) };
-const PENDING_GAS = 6_000n;
-const MAX_COUNTED_PENDING = 1_000;
 
 const limitsAbi = parseAbi(["function limits() view returns (uint32 maxPending)"]); // later fields differ by release
 const approvalAbi = parseAbi(["function approve(address spender, uint256 amount)"]); // some tokens return nothing
@@ -263,6 +255,13 @@ class Wallet {
       next = await count("latest");
     }
     return next;
+  }
+
+  // Return the commitments that anybody has registered for the account in a competition.
+  async findRegistrations({ id, market, createdAt }) {
+    const filter = { eventName: "ModelRegistered", args: { projectId: id, author: this.account }, fromBlock: BigInt(createdAt) };
+    const events = await getContractEvents(this.client, { abi: holdoutAbi, address: market.holdout.address, ...filter });
+    return events.map(({ args }) => args.commitment);
   }
 
   // Return the index of the submission with this commitment, or undefined if it is not on chain.

@@ -85,7 +85,7 @@ async function leaveModel(session, { relayer, releaseKey }, project, entry, mode
   const [warnings, payee] = [new Set(), project.maxReward ? session.wallet.account : undefined];
   const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn: (text) => warnings.add(text) });
   const relayers = await connectRelayers(session, project);
-  const confirmPayee = await preparePayee(session.wallet, relayers, project, payee);
+  const confirmPayee = await preparePayee(session.wallet, relayers, project, payee, entry.commitment);
   await leaver.leave(relayers);
   await confirmPayee();
   if (!leaver.isKept) throw new Error("The entries that you have picked leave no slot for it.");

@@ -8,10 +8,11 @@ import { connectRelayers, Leaver, REPLACES, requireOffer } from "./leaving.js";
 import { computeCid } from "./parameters.js";
 import { preparePayee } from "./payee.js";
 import { choose, join, registerOpenly } from "./registrar.js";
-import { deriveSalt } from "./secrets.js";
+import { deriveRelayerSalt, deriveSalt } from "./secrets.js";
 import { buildEntry, buildTicket } from "./tickets.js";
 
-const REGISTRATION = 1; // a phase
+const [REGISTRATION, CLAIMS] = [1, 3]; // phases
+const HELD = ["held", "scored", "claimed"];
 const LATE_SECONDS = 13 * 3_600; // closer to the deadline, a relayer may be down for too long to repair a reorg
 
 // `session.dialog` also takes warnings, the score and the place. Return whether the entry `counts`, and whether it
@@ -102,6 +103,27 @@ async function storeBeforeChoice(relayers, { project, entry }, slots, leave) {
     const [chosen] = await project.market.holdout.read("choiceOf", project.id, wallet.account);
     if (current.length === relayers.length || new Set([...chosen, entry.commitment]).size > slots) throw error;
   }
+}
+
+// While claims are open, give an entry's file to the relayers that could not decrypt it. They still have its payee.
+export async function resendEntry(session, key, { model }, options) {
+  const { wallet } = session;
+  const project = await wallet.fetchProject(options.project);
+  // Only the chain's word counts here: before the deadline, a relayer could register a copy.
+  if ((await project.market.holdout.read("competitionOf", project.id)).phase !== CLAIMS) throw new Error("Claims are not open.");
+  const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
+  const salt = deriveSalt(key, wallet.chainId, project.market.address, project.id, cid);
+  const copies = relayers.flatMap((relayer) => {
+    const entry = buildEntry(buildTicket(wallet, project, cid, project.market.hasPayerClaims ? salt : deriveRelayerSalt(salt, relayer.listedUrl)));
+    const known = relayer.status?.entries.find(({ commitment }) => commitment === entry.commitment);
+    return known ? [{ relayer, entry, known }] : [];
+  });
+  if (!haveAllResponded(relayers)) session.dialog.warn("A relayer did not respond. Send the file again later.");
+  if (!copies.length) throw new Error("This file is not one of this account's entries. Use the same file and account as before the deadline.");
+  await tellAll(copies, async ({ relayer, entry, known }) => {
+    const { state, detail } = known.needs_model ? await relayer.putUnencrypted(project, entry, model) : known;
+    if (!HELD.includes(state)) throw new Error(`A relayer will not use this entry: ${detail || "it was not left there"}.`);
+  });
 }
 
 // Pick an entry that a relayer has, or undo that. Return whether it counts afterwards.

@@ -2,10 +2,13 @@
 // zarathustra/sdk/competitions/entrant/payee.py do.
 import { encodeFunctionData, erc20Abi, zeroAddress, zeroHash } from "viem";
 
+import { haveAllResponded } from "./candidates.js";
 import { explain } from "./chain.js";
+import { fetchJson } from "./requests.js";
 import { openStorage } from "./tickets.js";
 
 const RESERVED = /^0x0{36}/; // precompiles, and burn addresses
+const UNKNOWN = "unknown"; // a wallet that another device may have given to a relayer that is down
 const FAILED = /revert|out ?of ?gas|opcode|invalid ?jump|stack ?(under|over)flow|evm error/i;
 
 const isSame = (one, other) => one.toLowerCase() === other.toLowerCase();
@@ -29,13 +32,17 @@ async function validateReceiver({ client }, { market, token }, payee) {
 }
 
 // Call this before an entry. The returned function, for after it, throws if any relayer may still pay another wallet.
-export async function preparePayee(wallet, relayers, project, payee) {
+// `added` is the commitment that this submission has already registered, if any.
+export async function preparePayee(wallet, relayers, project, payee, added) {
   if (!payee) return async () => {};
   await validateReceiver(wallet, project, payee);
   // The storage lists every wallet that a relayer may have, so that repeating a failed change cannot hide the failure.
   const [storage, key] = [openStorage(), `payees-${wallet.chainId}-${project.market.address}-${project.id}-${wallet.account}`];
   const statuses = relayers.map(({ status }) => status ?? {});
   const named = [payee, ...(storage.getItem(key)?.split(" ") ?? []), ...statuses.flatMap((status) => status.payee ?? [])];
+  if (named.length === 1 && !haveAllResponded(relayers)) {
+    if ((await fetchCommitments(wallet, project)).some((one) => one !== added)) named.push(UNKNOWN);
+  }
   const wallets = [...new Set(named.map((one) => String(one).toLowerCase()))];
   storage.setItem(key, wallets.join(" "));
   return async () => {
@@ -48,6 +55,14 @@ export async function preparePayee(wallet, relayers, project, payee) {
     }
     storage.setItem(key, payee);
   };
+}
+
+// Many public nodes serve only recent logs. The portal has all of them, a little later.
+function fetchCommitments(wallet, project) {
+  return wallet.findRegistrations(project).catch(async () => {
+    const { items } = await fetchJson(`/v1/projects/${project.id}/entries/${wallet.account.toLowerCase()}`);
+    return items.map(({ commitment }) => commitment);
+  });
 }
 
 async function replacePayee(relayer, project, payee) {

@@ -71,6 +71,18 @@ export class Relayer {
     await this.post(`projects/${id}/entries`, { commitment, signature });
   }
 
+  // Send a model with its salt, and with permission to claim with it.
+  async putUnencrypted(project, { ticket, commitment }, content) {
+    const claim = { commitment, minGain: project.minGain, payer: this.address };
+    const signature = await this.sign("Claim", claim, project.market.holdout.address);
+    const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
+    if (this.isCurrent) {
+      const terms = { commitment, fileHash: zeroHash, sequence: chooseSequence(0) };
+      Object.assign(fields, { is_private: false, sequence: terms.sequence, terms_signature: await this.signTerms(project, terms) });
+    }
+    return this.post(`projects/${project.id}/claims`, fields, content);
+  }
+
   async setName(name) {
     const message = { name, time: Math.floor(Date.now() / 1_000) };
     await this.post("names", { ...message, signature: await this.sign("DisplayName", message) });
@@ -131,16 +143,9 @@ export async function registerForFree(session, url, project, entry) {
 }
 
 // Give the relayer a model as it is, where the competition or the relayer is too old for encrypted entries.
-export async function leaveUnencrypted(session, url, project, { ticket, commitment }, content) {
+export async function leaveUnencrypted(session, url, project, entry, content) {
   const relayer = await Relayer.connect(session, url);
-  const claim = { commitment, minGain: project.minGain, payer: relayer.address };
-  const signature = await relayer.sign("Claim", claim, project.market.holdout.address);
-  const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
-  if (relayer.isCurrent) {
-    const terms = { commitment, fileHash: zeroHash, sequence: chooseSequence(0) };
-    Object.assign(fields, { is_private: false, sequence: terms.sequence, terms_signature: await relayer.signTerms(project, terms) });
-  }
-  await relayer.post(`projects/${project.id}/claims`, fields, content);
+  await relayer.putUnencrypted(project, entry, content);
   await relayer.sendPrizeTo(project, session.wallet.account);
 }
 

@@ -1,8 +1,8 @@
 // The form that takes a CSV file of predictions without a wallet (templates/competition/upload.html).
-import { findOrCreateAccount } from "./account.js";
+import { findAccount, findOrCreateAccount } from "./account.js";
 import { connectWithKey, explain } from "./chain.js";
 import { create } from "./dialog.js";
-import { enterForFree, pickEntry } from "./free_entry.js";
+import { enterForFree, pickEntry, resendEntry } from "./free_entry.js";
 import { encodeLookup } from "./lookup.js";
 import { parseRecipient } from "./payments.js";
 import { IdIndex, readPredictions } from "./predictions.js";
@@ -61,12 +61,20 @@ export class UploadForm {
   #submit() {
     const { form } = this;
     const fields = Object.fromEntries(new FormData(form));
+    if (form.dataset.isReleased) return this.#run((status) => this.#resend(fields.predictions, status));
     return this.#run(async (status) => {
       const result = await this.#enter(fields, status);
       for (const name of ["predictions", "note", "joinCode"]) if (form.elements[name]) form.elements[name].value = "";
       form.elements.isPicked.checked = false;
       return result;
     });
+  }
+
+  async #resend(file, status) {
+    const { key } = findAccount() ?? {};
+    if (!key) throw new Error("This browser has no account. Restore the one that you entered with.");
+    await resendEntry({ wallet: connectWithKey(key, this.network), dialog: status }, key, await this.#convert(file, status), this.#rule);
+    return ["good", "A relayer has this entry. Check in a few minutes that your list shows its score on the test set."];
   }
 
   async #pick(commitment, isPicked, status) {

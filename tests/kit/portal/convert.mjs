@@ -2,6 +2,7 @@
 import { json } from "node:stream/consumers";
 
 import { selectCounting } from "../../../services/portal/wallet/counting.js";
+import * as gas from "../../../services/portal/wallet/gas.js";
 import { encodeLookup } from "../../../services/portal/wallet/lookup.js";
 import { IdIndex, readPredictions } from "../../../services/portal/wallet/predictions.js";
 import * as secrets from "../../../services/portal/wallet/secrets.js";
@@ -10,6 +11,7 @@ const toHex = (bytes) => Buffer.from(bytes).toString("hex");
 const functions = {
   ...secrets,
   selectCounting,
+  getGasLimits: () => gas,
   encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
   convert(template, sample, file) {
     const warnings = [];
@@ -27,4 +29,4 @@ function call([name, ...values]) {
   }
 }
 
-console.log(JSON.stringify((await json(process.stdin)).map(call)));
+console.log(JSON.stringify((await json(process.stdin)).map(call), (_, value) => (typeof value === "bigint" ? Number(value) : value)));

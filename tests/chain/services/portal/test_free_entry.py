@@ -35,7 +35,12 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 pytestmark = pytest.mark.slow
 
 KEY = EcdsaSecretKey.from_int(0xF4EE)
+SPARE_KEY = EcdsaSecretKey.from_int(0x7E1B)
 ELSEWHERE = Address(bytes([0x42]) * 20)
+SKIP_PAUSES = """(count) => {
+  const original = setTimeout;
+  window.setTimeout = (callback, ms) => original(callback, ms === 2000 && count-- > 0 ? 0 : ms);
+}"""
 
 
 @dataclass(frozen=True)
@@ -59,8 +64,11 @@ async def scene(
                 contest = await add_release_key(replace(prepared, artefacts=BOARD_ARTEFACTS)).publish(PRIZE_TERMS)
                 async with (
                     run_relayer(contest, in_background=True, poll_seconds=0.3) as relayer,
+                    run_relayer(
+                        contest, in_background=True, poll_seconds=0.3, key=SPARE_KEY, data_dir=tmp_path / "spare"
+                    ) as spare,
                     open_live_site(
-                        tmp_path, market.rpc, market.deployment, store, public_relayer_urls=(relayer.url,)
+                        tmp_path, market.rpc, market.deployment, store, public_relayer_urls=(relayer.url, spare.url)
                     ) as site,
                     open_tab(viewport={"width": request.param, "height": 900}) as tab,
                 ):
@@ -101,7 +109,11 @@ async def test_entrant_without_eth_registers_takes_a_name_and_has_its_prize_sent
     await entrant.confirm("Withdraw")
     await entrant.inspect("This is not an address")
     await entrant.tab.get_by_label("Send to").fill(f"0x{ELSEWHERE.hex()}")
+    # The first relayer accepts the withdrawal and never sends it.
+    await entrant.tab.route(f"{scene.relayer.url}/**/withdrawals", lambda route: route.fulfill(json={}))
+    await entrant.tab.evaluate(SKIP_PAUSES, 90)
     await entrant.finish("Withdraw", result="was sent to 0x4242")
+    assert not scene.relayer.relayer.context.database.read("SELECT 1 FROM withdrawals")
     assert await fetch_balance(contest, ELSEWHERE) > PRIZE_TERMS.guaranteed
     assert (entrant.wallet.sent, await entrant.fetch_balance()) == ([], 0)
     await entrant.open("/projects/1/leaderboard")

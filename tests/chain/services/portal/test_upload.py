@@ -1,5 +1,8 @@
 """Browser tests of a visitor without a wallet, who enters a CSV file through real relayers on the real contracts."""
 
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -8,10 +11,12 @@ from zipfile import ZipFile
 import numpy as np
 import pandas as pd
 import pytest
+from playwright.async_api import Route
 
 from devnet.parts.anvil import Anvil
+from services.relayer import scoring
 from tests.kit.chain.accounts import open_account
-from tests.kit.chain.competition import PRIZE_TERMS
+from tests.kit.chain.competition import PRIZE_TERMS, TEST_SET
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
 from tests.kit.portal.uploads import UploadScene, open_upload_scene
 from tests.kit.prediction_files import build, get_template, make_solution
@@ -21,8 +26,9 @@ from tests.kit.wording import find_model_words
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.core import digests
 from zarathustra.core.types import Address
+from zarathustra.formats.release_key import find_private_key
 from zarathustra.kinds.predictions.entries import convert_predictions
-from zarathustra.relaying.responses import EntryState
+from zarathustra.relaying.responses import Entry, EntryState
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.signing.account_secret import derive_salt, parse_secret
@@ -35,6 +41,7 @@ SOLUTION = make_solution(2_400)
 NOISE = np.random.default_rng(1).normal(size=len(SOLUTION))
 WALLET = Address(b"\x42" * 20)
 DONE = "you do not have to come back"
+KEEP_ONLY_THE_SECRET = "Object.keys(localStorage).forEach((key) => key.includes('secret') || delete localStorage[key])"
 
 
 def predict(noise: float) -> pd.DataFrame:
@@ -44,6 +51,26 @@ def predict(noise: float) -> pd.DataFrame:
 async def count_held(scene: UploadScene, account: Address) -> list[int]:
     statuses = [await one.client.fetch_status(1, account) for one in scene.relayers]
     return [sum(entry.state is EntryState.HELD for entry in status.entries) for status in statuses]
+
+
+@asynccontextmanager
+async def observe_cuts(scene: UploadScene, look: Callable[[], Awaitable[object]]) -> AsyncIterator[list[object]]:
+    """Collect what would remain if the tab closed after each message. The page waits until relayers have acted."""
+    seen, lock = list[object](), asyncio.Lock()
+    queued = "SELECT 1 FROM entries WHERE state = 'queued' UNION SELECT 1 FROM choices WHERE state = 'queued'"
+
+    async def hold(route: Route) -> None:
+        if route.request.method != "POST":
+            return await route.continue_()
+        async with lock:
+            response = await route.fetch()
+            await until(lambda: not any(one.relayer.context.database.read(queued) for one in scene.relayers))
+            seen.extend(await asyncio.gather(look(), return_exceptions=True))
+            return await route.fulfill(response=response)
+
+    await scene.visitor.tab.route("**/v1/**", hold)
+    yield seen
+    await scene.visitor.tab.unroute("**/v1/**")
 
 
 @pytest.mark.parametrize(
@@ -127,8 +154,60 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
         await visitor.tab.route("**/predictions*", lambda route: route.fulfill(status=403, json={}), times=1)
         assert "Your entry counts" in await scene.submit(predict(0.01).to_csv())
         await visitor.tab.get_by_label("Pick this entry").check()
-        assert "Your entry counts" in await scene.submit(predict(5).to_csv())
+        async with observe_cuts(scene, find_counting) as counting:
+            assert "Your entry counts" in await scene.submit(predict(6).to_csv())
+        assert set(counting) == {4, 5}
         assert "This entry does not count" in await scene.submit(predict(0.01).to_csv())
+
+
+async def test_entry_survives_cuts_a_forgotten_wallet_and_a_key_that_does_not_fit(
+    anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scoring, "find_private_key", lambda _file, key: find_private_key(TEST_SET, key))
+    draft, best = build(tmp_path, SOLUTION, metric="auc", prize="1 ETH"), predict(0.5).to_csv()
+    async with open_upload_scene(market, anvil.url, tmp_path, draft, PRIZE_TERMS) as scene:
+        contest, visitor, tab = scene.contest, scene.visitor, scene.visitor.tab
+        first, second = (f"{one.url}/**" for one in scene.relayers)
+        await visitor.open("/projects/1/enter")
+        await tab.route(first, lambda route: route.abort())
+        assert DONE in await scene.submit(best, payee="0x" + "43" * 20)
+        await tab.unroute(first)
+        account = compute_address(parse_secret((await scene.download("Download the backup")).read_text()))
+        await tab.evaluate(KEEP_ONLY_THE_SECRET)
+        await tab.route(second, lambda route: route.abort())
+        for _ in range(2):
+            assert "may still go to your earlier address" in await scene.submit(best, payee=f"0x{WALLET.hex()}")
+        await tab.unroute(second)
+
+        async def list_entries() -> list[Entry]:
+            return [entry for one in scene.relayers for entry in (await one.client.fetch_status(1, account)).entries]
+
+        async def count_usable() -> int:
+            held = [entry.commitment for entry in await list_entries() if entry.state is EntryState.HELD]
+            return sum([(await contest.reader.holdout.fetch_entry(1, account, one)).registered_at > 0 for one in held])
+
+        async def needs_all_files() -> bool:
+            return sum(entry.needs_model for entry in await list_entries()) == 6
+
+        async def is_paid() -> bool:
+            return await fetch_balance(contest, WALLET) >= PRIZE_TERMS.guaranteed
+
+        for noise in (2, 3):
+            assert DONE in await scene.submit(predict(noise).to_csv())
+        async with observe_cuts(scene, count_usable) as usable:
+            assert "replaces an earlier one" in await scene.submit(predict(4).to_csv())
+        assert set(usable) == {6}
+
+        await release_with_real_check(contest)
+        await until(needs_all_files)
+        await visitor.site.wait_for(f"/projects/1/entries/0x{account.hex()}", "send it again")
+        await tab.clear_console_messages()  # of the outages
+        await visitor.open("/projects/1/enter")
+        assert "not one of this account's entries" in await scene.submit(predict(0.1).to_csv())
+        assert "A relayer has this entry" in await scene.submit(best)
+        await visitor.inspect("Send an entry again")
+        await let_the_relayer_win(contest)
+        await until(is_paid)
 
 
 @pytest.mark.slow

@@ -22,8 +22,11 @@ from services.portal.entry_template import build_template
 from tests.kit.paths import ROOT
 from tests.kit.portal.packages import find_package
 from tests.kit.prediction_files import build, get_template, make_solution
+from zarathustra.chain.contracts import MAX_COUNTED_PENDING
+from zarathustra.chain.sending.transactions import GAS_MARGIN_PERCENT
 from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid
+from zarathustra.core.gas_costs import COMMIT, OPENING, PENDING_COMMIT_GAS, GasUse
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
 from zarathustra.kinds.predictions.entries import Template, convert_predictions
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
@@ -223,3 +226,11 @@ def test_browser_selects_the_same_entries_as_the_command_line() -> None:
         candidates = [Candidate(name, number, scores.get(name)) for number, name in enumerate("abcd")]
         expected.append([*select_counting(candidates, picks, slots=slots, counts_best=counts_best)])
     assert run_script(*calls) == expected
+
+
+def test_browser_uses_the_gas_limits_of_the_command_line() -> None:
+    [limits] = run_script(["getGasLimits"])
+    floors = {name: GasUse(**floor) for name, floor in limits["GAS_FLOORS"].items()}
+    assert floors == {"reveal": OPENING, "advance": OPENING, "commit": COMMIT}
+    assert (limits["PENDING_GAS"], limits["MAX_COUNTED_PENDING"]) == (PENDING_COMMIT_GAS, MAX_COUNTED_PENDING)
+    assert limits["GAS_MARGIN_PERCENT"] == GAS_MARGIN_PERCENT

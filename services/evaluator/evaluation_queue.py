@@ -63,11 +63,14 @@ class _RunningEvaluation:
 class EvaluationQueue:
     """Admits a limited number of evaluation requests per priority, so that background work cannot block urgent work."""
 
-    def __init__(self, evaluate: Evaluate, *, max_waiting: int, workers: int = 1) -> None:
+    def __init__(
+        self, evaluate: Evaluate, *, max_waiting: int, workers: int = 1, count_peers: Callable[[], int] = lambda: 0
+    ) -> None:
         """Create the queue. `evaluate` is called at once for each new evaluation, and must schedule the workers."""
         self._evaluate = evaluate
         self.workers = workers
-        self.slots = max_waiting + workers
+        self._own_slots = max_waiting + workers
+        self._count_peers = count_peers
         # Bounds memory: with the largest models, only one request can wait in addition to those that run.
         self._max_held_bytes = (workers + min(max_waiting, 1)) * MAX_REQUEST_BYTES
         self._pending = Counter[Priority]()
@@ -75,6 +78,11 @@ class EvaluationQueue:
         self._held_bytes = 0
         self._runs: dict[bytes, _RunningEvaluation] = {}
         self._results = BoundedDict[bytes, bytes | Reason](MAX_CACHED_RESULTS)
+
+    @property
+    def slots(self) -> int:
+        """The requests per priority that a client may send at once. With fewer, some replicas would have no work."""
+        return self._own_slots * (1 + self._count_peers())
 
     @property
     def pending(self) -> int:

@@ -50,7 +50,10 @@ class Peers:
         self._runtime = runtime
         self._peers: dict[str, tuple[str, Replica]] = {}  # by id: the URL and the last poll response
         self._borrowed = runtime.metrics.counter("borrowed_rounds", "Rounds that other replicas scored for this one.")
-        runtime.metrics.gauge("peers", "Other replicas that work with this one.").set_function(lambda: len(self._peers))
+        runtime.metrics.gauge("peers", "Other replicas that work with this one.").set_function(self.count)
+
+    def count(self) -> int:
+        return len(self._peers)
 
     async def discover(self) -> None:
         """Keep the list of other evaluator replicas up to date, until the service stops.

@@ -42,10 +42,12 @@ from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 START_RETRY_SECONDS = 10.0
 
 
-async def start(settings: Settings, runtime: Runtime) -> None:
+async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scorer] = Scorer) -> None:
     """Run the evaluator service until it is stopped."""
     pinned = CUDA_WORKER if settings.cuda else PINNED_WORKER
-    scorer = partial(Scorer, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large)
+    scorer = partial(
+        scorer_class, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large
+    )
     engines = list_engines(has_gpu=settings.cuda, takes_large=settings.large)
     if (kernels := load_kernels().name) == "numpy":  # far too slow for an operator
         runtime.log.error("No compiled kernels fit this machine, so the engine float32 is not offered")
@@ -58,7 +60,9 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     ):
         peers = Peers(me, settings.peers, http, runtime)
         evaluate = build_evaluate(scorers, peers, runtime)
-        queue = EvaluationQueue(evaluate, max_waiting=settings.max_waiting, workers=settings.workers)
+        queue = EvaluationQueue(
+            evaluate, max_waiting=settings.max_waiting, workers=settings.workers, count_peers=peers.count
+        )
         pending = runtime.metrics.gauge("pending_requests", "Running and waiting requests.")
         pending.set_function(lambda: queue.pending)
         export_worker_usage(runtime)

@@ -236,3 +236,13 @@ async def test_full_result_cache_evicts_the_least_recently_used_entry() -> None:
     assert [await ask(number) for number in (MAX_CACHED_RESULTS, 0, 1)] == [
         MAX_CACHED_RESULTS + calls for calls in (1, 1, 2)
     ]
+
+
+async def test_replica_admits_requests_for_its_peers_too() -> None:
+    fake = FakeEvaluate()
+    fake.gate.clear()
+    queue = EvaluationQueue(fake, max_waiting=1, count_peers=lambda: 2)
+    waiting = [asyncio.create_task(queue.answer(send())) for _ in range(7)]
+    await let_others_run()
+    assert (queue.pending, waiting.pop().exception().reason) == (6, Reason.EVALUATOR_BUSY)
+    await cancel_all(waiting)

@@ -3,12 +3,13 @@
     CertificateIssued
       │ ours? ───────────────────────────── no ─▶ nothing
       │ does the task still accept it? ──── no ─▶ our transaction on chain? ─▶ CertificatePosted, otherwise nothing
-      │ our turn, or waited long enough? ── no ─▶ at the next block: read the task again
+      │ our turn, or waited long enough? ── no ─▶ wait for that block, and read the task again
       ▼
     submitTask ─▶ accepted: CertificatePosted
                ╰▶ reverted: TaskStalled, unless the task no longer accepts the certificate (as above)
 
-Certificates that are due at the same time share a transaction (`chain.sending.shared`).
+Certificates that are due at the same time share a transaction (`chain.sending.shared`). In a burst, they wait for
+the next block, so that they become due together.
 
 The poster stores no state: the contract accepts a certificate at most once, and the task is reread before each post. If
 the service stops between a mined transaction and its CertificatePosted, the next start finds and reports it.
@@ -19,16 +20,15 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from services.aggregator.turns import is_turn_of
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.core.aggregation.rules import may_certify
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain, evaluation_hash
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound, Message, TaskStalled
 from zarathustra.core.reasons import Reason
-from zarathustra.core.task import Task
+from zarathustra.core.task import Task, turn_of
 from zarathustra.core.types import Address, BlockNumber, Slot, Topic
 from zarathustra.core.vote import Vote
 from zarathustra.operator.chain_state.head import BlockClock
@@ -37,6 +37,7 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_MET: Final = 10_000  # bounded, because anyone can replay our old records
+SPARE_BLOCKS: Final = 8  # a certificate that expires sooner does not wait for a batch
 
 
 @dataclass(frozen=True)
@@ -69,6 +70,7 @@ class Poster:
         self._seen = BoundedDict[Hashable, tuple[object, BlockNumber | None]](
             MAX_MET
         )  # its Kafka position, and the block at which handling ended
+        self._arrived_at: BlockNumber | None = None  # of the latest certificate
         self._log = get_logger(component="poster")
         self._posts = metrics.counter(
             "posts", "Certificate posts by result: `posted`, `not_needed` or a reason", ["ending"]
@@ -109,25 +111,33 @@ class Poster:
             await self._file_conflict(message)
             return ()
         task = await self._wait_for_turn(message)
-        return await self._report_if_already_posted(message) if task is None else await self._post(message, task)
+        if not may_certify(task, _vote_of(message), _next_block(self._ports.clock.head)):
+            return await self._report_if_already_posted(message, task)
+        return await self._post(message, task)
 
-    async def _wait_for_turn(self, certificate: CertificateIssued) -> Task | None:
-        """Wait until this operator should post a certificate (the aggregated votes), and return the task.
+    async def _wait_for_turn(self, certificate: CertificateIssued) -> Task:
+        """Wait until this operator should post a certificate (the aggregated votes), and return the task as it is then.
 
         Operators take turns posting. After `takeover_blocks` blocks, this operator posts even if it is not its turn.
-        Returns None if the task no longer accepts the certificate.
+        Returns at once if the task no longer accepts the certificate.
         """
-        clock = self._ports.clock
+        clock, reader, vote = self._ports.clock, self._ports.reader, _vote_of(certificate)
         head = first = await clock.wait_for(0)
-        while True:
-            task = await self._ports.reader.fetch_task(certificate.proposal.evaluation.task_id)
-            if not may_certify(task, _vote_of(certificate), _next_block(head)):
-                return None
-            # A post in our own turn earns us the aggregator's share.
-            is_late = head >= first + self._takeover_blocks
-            if is_late or await is_turn_of(self._ports.signer.operator_id, self._ports.reader, task, head):
-                return task
+        task = await reader.fetch_task(vote.task_id)
+        if not may_certify(task, vote, _next_block(head)):
+            return task
+        is_burst, self._arrived_at = self._arrived_at == first, first
+        if is_burst and may_certify(task, vote, BlockNumber(head + SPARE_BLOCKS)):
             head = await clock.wait_for_next(after=head)
+        members, turn_blocks = await asyncio.gather(
+            reader.fetch_operator_set(task.set_version), reader.fetch_turn_blocks()
+        )
+        while head < first + self._takeover_blocks:
+            # A post in our own turn earns us the aggregator's share.
+            if turn_of(members.operators, _next_block(head), turn_blocks).operator_id == self._ports.signer.operator_id:
+                break
+            head = await clock.wait_for_next(after=head)
+        return task if head == first else await reader.fetch_task(vote.task_id)
 
     async def _post(self, certificate: CertificateIssued, task: Task) -> Sequence[Record]:
         evaluation = certificate.proposal.evaluation
@@ -136,11 +146,14 @@ class Poster:
         )
         try:
             receipt = await self._ports.sender.submit_certificate(certificate, slot, header)
+        except Retry as error:
+            self._posts.labels(ending=error.reason.code).inc()
+            raise
         except Invalid as error:
             task = await self._ports.reader.fetch_task(evaluation.task_id)
             head = await self._ports.clock.wait_for(0)
             if not may_certify(task, _vote_of(certificate), _next_block(head)):
-                return await self._report_if_already_posted(certificate)
+                return await self._report_if_already_posted(certificate, task)
             self._posts.labels(ending=error.reason.code).inc()
             self._log.error(
                 "Certificate refused by the contract",
@@ -163,12 +176,11 @@ class Poster:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "poster is not in the task's operator set")
         return operator.slot
 
-    async def _report_if_already_posted(self, certificate: CertificateIssued) -> Sequence[Record]:
+    async def _report_if_already_posted(self, certificate: CertificateIssued, task: Task) -> Sequence[Record]:
         """Publish CertificatePosted if we already posted this certificate, in case a crash lost that report.
 
         The record id depends only on the transaction, so a repeated report is recognized as a duplicate.
         """
-        task = await self._ports.reader.fetch_task(certificate.proposal.evaluation.task_id)
         posting = await self._ports.reader.fetch_posting(task, _vote_of(certificate))
         if posting is None or posting.sender != Address(self._ports.sender.operator_id):
             self._posts.labels(ending="not_needed").inc()

@@ -22,8 +22,8 @@ async def refuse(_found: ConflictFound) -> None:
     raise AssertionError("nobody contradicts itself here")
 
 
-async def test_certificates_due_in_the_same_block_settle_in_one_transaction(market: TestMarket) -> None:
-    for _ in range(3):
+async def test_first_certificate_of_a_burst_goes_at_once_and_the_others_together(market: TestMarket) -> None:
+    for _ in range(4):
         await market.owner_market.create_project(make_params())
     await market.rpc.call("anvil_mine", "0x3")
     reader = ChainTaskReader(BatchingRpc(market.rpc), market.deployment)
@@ -32,7 +32,7 @@ async def test_certificates_due_in_the_same_block_settle_in_one_transaction(mark
 
     posted = await post(market, reader, certificates)
     assert {one.task_id for one in posted} == {task.task_id for task in tasks}
-    assert len({(one.transaction_hash, one.gas_used) for one in posted}) == 1
+    assert len({(one.transaction_hash, one.gas_used) for one in posted}) == 2
     assert await reader.fetch_open_tasks() == []
 
 

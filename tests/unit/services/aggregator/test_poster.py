@@ -23,10 +23,11 @@ from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.chain.fake import ChainDriver, FakeChain, FakeSender, running_clock
 from tests.kit.chain.tasks import ATTEMPT_BLOCKS, SEED_BLOCK, build_task
 from tests.kit.clock import FakeClock
-from tests.kit.waiting import until, within
+from tests.kit.metrics import count
+from tests.kit.waiting import let_others_run, until, within
 from zarathustra.chain.port import Posting, Receipt, SeedHeader
 from zarathustra.core.digests import evaluation_hash
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, ConflictFound, TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
@@ -66,8 +67,8 @@ def poster(sender: FakeSender, driver: ChainDriver) -> Poster:
     return build_poster(sender, driver)
 
 
-def build_poster(sender: FakeSender, driver: ChainDriver) -> Poster:
-    metrics = Metrics("aggregator")
+def build_poster(sender: FakeSender, driver: ChainDriver, metrics: Metrics | None = None) -> Poster:
+    metrics = metrics or Metrics("aggregator")
     filer = ConflictFiler(
         FilerPorts(driver.chain, sender, driver.clock, DEPLOYMENT), metrics, takeover_blocks=TAKEOVER_BLOCKS
     )
@@ -76,7 +77,7 @@ def build_poster(sender: FakeSender, driver: ChainDriver) -> Poster:
 
 
 async def until_read(chain: FakeChain, count: int) -> None:
-    """Wait until the poster has read the task `count` times, once for each block."""
+    """Wait until the poster has read the task `count` times."""
     await until(lambda: chain.task_reads >= count)
 
 
@@ -118,12 +119,13 @@ async def test_posting_out_of_turn_waits_and_then_takes_over(
     await driver.mine_to(AFTER_OURS)
     posting = asyncio.create_task(post(poster))
     for waited in range(TAKEOVER_BLOCKS):
-        await until_read(driver.chain, waited + 1)
+        await until_read(driver.chain, 1)
+        await let_others_run()
         assert sender.posted == []
         await driver.mine_to(AFTER_OURS + waited + 1)
 
     await posting
-    assert sender.posted == [CERTIFICATE]
+    assert (sender.posted, driver.chain.task_reads) == ([CERTIFICATE], 2)
 
 
 async def test_certificate_is_posted_when_our_turn_comes_before_the_takeover(
@@ -146,7 +148,7 @@ async def test_nothing_is_posted_if_the_task_settles_while_waiting(
     posting = asyncio.create_task(post(poster))
     await until_read(driver.chain, 1)
     driver.chain.close_task(TASK.task_id)
-    await driver.mine_to(AFTER_OURS + 1)
+    await driver.mine_to(AFTER_OURS + TAKEOVER_BLOCKS)
 
     assert await posting == []
     assert sender.posted == []
@@ -205,6 +207,25 @@ async def test_revert_on_a_task_that_is_still_open_reports_a_stall(poster: Poste
     sender.refusal = REVERTED
 
     assert await post(poster) == [TaskStalled(TASK.task_id, CERTIFICATE.proposal.evaluation.attempt, "reverted")]
+
+
+async def test_post_from_an_empty_account_is_counted_as_a_failure(sender: FakeSender, driver: ChainDriver) -> None:
+    sender.refusal, metrics = Retry(Reason.LOW_BALANCE, "send"), Metrics("aggregator")
+    with pytest.raises(Retry):
+        await post(build_poster(sender, driver, metrics))
+    assert count(metrics, "posts_total", ending="low_balance") == 1
+
+
+async def test_certificate_near_its_deadline_waits_for_no_batch(
+    poster: Poster, sender: FakeSender, driver: ChainDriver
+) -> None:
+    driver.chain.turn_blocks = 10**9  # always our turn
+    await driver.mine_to(TASK.deadline - 2)
+    sender.refusal = REVERTED
+    await post(poster)
+    sender.refusal = None
+    await post(poster)
+    assert sender.posted == [CERTIFICATE]
 
 
 async def test_certificate_redelivered_after_a_crash_reports_the_on_chain_result(

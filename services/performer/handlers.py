@@ -12,6 +12,7 @@ the open tasks on its RPC node and proposes identical bytes.
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
 from services.performer.evaluations import Evaluations
@@ -37,7 +38,7 @@ from zarathustra.core.task import (
     next_look,
     performer_of,
 )
-from zarathustra.core.types import Address, Attempt, BlockNumber, Cid, Evaluation, ProjectId, Seed, TaskId, Topic, Wei
+from zarathustra.core.types import Address, Attempt, Cid, Evaluation, ProjectId, Seed, TaskId, Topic, Wei
 from zarathustra.operator.assessment import Assess, Assessment, give_up, is_withheld
 from zarathustra.operator.cancellation import run_while_open
 from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
@@ -195,8 +196,11 @@ class Performer:
     def _is_wanted(self, task_id: TaskId, origin: Origin) -> bool:
         """Return whether this replica should start tracking an open task."""
         is_ours = origin.pays_enough and self._ports.owns(origin.project_id)
-        is_tracked = task_id in self._places or task_id in self._competition_places
-        return is_ours and not is_tracked and self._get_places(origin).has_room(origin.owner, origin.price)
+        has_room = self._get_places(origin).has_room
+        return is_ours and not self._is_tracked(task_id) and has_room(origin.owner, origin.price)
+
+    def _is_tracked(self, task_id: TaskId) -> bool:
+        return task_id in self._places or task_id in self._competition_places
 
     def _get_places(self, origin: Origin) -> Places:
         return self._competition_places if origin.is_in_competition else self._places
@@ -327,16 +331,9 @@ class Performer:
 
     async def _assess_while_open(self, task: Task, seed: Seed, evaluations: Evaluations) -> Assessment:
         """Evaluate a task for our proposal. Raises Invalid(TASK_CLOSED) if the task is settled or expires first."""
-        ports = self._ports
-
-        async def wait_for_task_change(head: BlockNumber) -> BlockNumber:
-            await ports.moves.wait(task.task_id, after=head, until=task.deadline)
-            return ports.clock.head
-
+        ports, wait = self._ports, partial(self._ports.moves.wait_for_change, task)
         work = evaluations.assess(task, seed, self._deprioritized.choose_priority(task.project_id, Priority.PROPOSAL))
-        return await run_while_open(
-            work, task.task_id, view=ports.view, head=ports.clock.head, wait=wait_for_task_change
-        )
+        return await run_while_open(work, task.task_id, view=ports.view, head=ports.clock.head, wait=wait)
 
     def _may_give_up(self, task: Task, attempt: Attempt, error: Retry) -> bool:
         """Return whether to stop retrying a failed evaluation, and report the failure as the task's result.
@@ -374,7 +371,7 @@ class Performer:
         try:
             tasks = await self._ports.reader.fetch_open_tasks()
         except Retry as error:
-            self._failures.labels(reason=error.reason.code).inc()
+            self._log.warning("Open tasks not read", reason=error.reason.code)
             self._ports.clock.request_head()
             return []
         known = [(task_id, self._origins.get(task_id)) for task_id in tasks]
@@ -385,7 +382,8 @@ class Performer:
         return [*wanted, *new[-MAX_NEW_TASKS:]]  # prefer the newest tasks, which have the most time left
 
     def _is_missing(self, task_id: TaskId, origin: Origin) -> bool:
-        return self._is_wanted(task_id, origin) or self._ports.clock.head >= origin.next_look
+        is_outdated = self._ports.clock.head >= origin.next_look and not self._is_tracked(task_id)
+        return is_outdated or self._is_wanted(task_id, origin)
 
     def _start(self, task_id: TaskId) -> None:
         """Start tracking an evaluation task in the background. Unexpected errors are re-raised later by `sweep`."""

@@ -121,6 +121,7 @@ class Keeper:
         self._due_calls: dict[tuple[object, ...], _DueCall] = {}  # by name and subject
         self._polls: dict[ProjectId, _PollSchedule] = {}  # idle projects, where work becomes due only as time passes
         self._deadlines: dict[TaskId, BlockNumber] = {}  # of open tasks
+        self._running: dict[TaskId, ProjectId] = {}  # open tasks before their deadlines, which block their queues
         self._baselines_left = MAX_BASELINES  # in the current sweep
         self._outdated_since: BlockNumber | None = None  # when a sweep found the operator set outdated
         self._backoff = Backoff()  # by function, and project or token
@@ -295,6 +296,7 @@ class Keeper:
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
         self._baselines_left = MAX_BASELINES
         overdue = [task_id for task_id, deadline in self._deadlines.items() if head >= deadline]
+        self._running = {one: project for one, project in self._running.items() if head < self._deadlines.get(one, 0)}
         await self._try_each(lambda task_id: self._expire_if_overdue(task_id, head), overdue)
         if self._ports.restaking is not None:
             await self._try_and_log(self._plan_slashes(self._ports.restaking))
@@ -303,7 +305,8 @@ class Keeper:
         if self._ports.competitions is not None:
             await self._try_and_log(self._ports.competitions.discover(projects, head))
         due = [one for one in projects if one not in self._polls or head >= self._polls[one].next_look]
-        await self._try_each(lambda project_id: self._check_project(project_id, head), due)
+        blocked = set(self._running.values())
+        await self._try_each(partial(self._check_project, head=head), [one for one in due if one not in blocked])
         for place in await self._ports.market.fetch_withheld_rewards():
             self._polls.pop(place.project_id, None)  # a reward that cannot be paid returns to its project
             self._release_if_due(place, head)
@@ -368,6 +371,7 @@ class Keeper:
         task = await self._ports.reader.fetch_task(task_id)
         self._deadlines[task_id] = task.deadline
         if head < task.deadline:
+            self._running[task_id] = task.project_id
             return
         if task.submission_index == BASELINE_INDEX:
             if not self._baselines_left:

@@ -17,7 +17,7 @@ detect a second validator that uses it.
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 
 from services.validator.admission import Decisions
 from services.validator.foreign_votes import ForeignVotes
@@ -39,6 +39,7 @@ from zarathustra.operator.assessment import Assess, Assessment, give_up, is_with
 from zarathustra.operator.cancellation import run_while_open
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.chain_state.task_updates import TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.operator.input_store import InputStore
 from zarathustra.operator.priority import Deprioritized, use_priority
@@ -59,6 +60,7 @@ class Ports:
     """The dependencies of a `Validator`: chain state, evaluation, artefacts and signer."""
 
     view: ChainView
+    moves: TaskUpdates
     clock: BlockClock
     seeds: SeedDeriver
     assess: Assess
@@ -244,14 +246,13 @@ class Validator:
 
         If its task becomes final first, abstain with the last failure's reason or TASK_CLOSED.
         """
-        task, view, clock = case.task, self._ports.view, self._ports.clock
+        task, ports = case.task, self._ports
         failures = [Reason.TASK_CLOSED]
         with use_priority(self._deprioritized.choose_priority(task.project_id, Priority.VOTE)):
             deciding = self._decide_in_time(case, failures)
             try:
-                return await run_while_open(
-                    deciding, task.task_id, view=view, head=clock.head, wait=clock.wait_for_next
-                )
+                wait = partial(ports.moves.wait_for_change, task)
+                return await run_while_open(deciding, task.task_id, view=ports.view, head=ports.clock.head, wait=wait)
             except Invalid as error:
                 if error.reason is not Reason.TASK_CLOSED:
                     raise

@@ -13,6 +13,7 @@ from zarathustra.chain.port import TaskReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlsPublicKey, Topic
+from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.operator.input_store import InputStore
 from zarathustra.operator.service import Parts, Role, build_task_jobs, build_task_loop, run_role
@@ -84,6 +85,7 @@ def build_jobs_with(
     validator = Validator(
         Ports(
             view=ChainView(chain.reader, chain.clock, parts.seeds),
+            moves=TaskUpdates(ChainUpdatesReader(chain.rpc, chain.deployment), chain.clock),
             clock=chain.clock,
             seeds=parts.seeds,
             assess=parts.assess,

@@ -29,6 +29,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Attempt, Cid, Evaluation, OperatorId, Topic
 from zarathustra.operator.assessment import Assessor, give_up
+from zarathustra.operator.chain_state.task_updates import TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.operator.input_store import InputStore
 from zarathustra.runtime.records import build_record, read_message
@@ -95,6 +96,7 @@ class Scene:
         node = MemoryStore(source=artefacts)
         ports = Ports(
             view=ChainView(self.chain, self.driver.clock, seeds),
+            moves=TaskUpdates(self.chain, self.driver.clock),
             clock=self.driver.clock,
             seeds=seeds,
             assess=Assessor(artefacts, evaluator.evaluate, busy_seconds=0).assess,

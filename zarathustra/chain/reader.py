@@ -3,7 +3,7 @@
 Related values are read at one block hash, or checked against an on-chain hash, so that a reorg cannot mix two forks.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
@@ -47,7 +47,7 @@ from zarathustra.core.vote import Vote
 # An operator set is cached once it is this many blocks old. Until then, a reorg could still replace it.
 CACHE_DEPTH: Final = 64
 CONCLUDING: Final = frozenset({"TaskSubmitted", "TaskRejected", "TaskUnfinished"})  # each certificate emits one
-MAX_REMEMBERED_INPUTS: Final = 1_000  # the oldest are evicted; flooding the cache costs a task each
+MAX_REMEMBERED_INPUTS: Final = 10_000  # as many as a performer tracks; flooding the cache costs a task each
 
 
 @dataclass(frozen=True)
@@ -153,12 +153,16 @@ class ChainTaskReader:
         """Return the ids of the open tasks, oldest first."""
         return await self._open_tasks.fetch(await fetch_head(self._rpc))
 
+    async def fetch_open_versions(self) -> Mapping[TaskId, SetVersion]:
+        """Return the operator set version of each open task, oldest first. It takes no request per task."""
+        return await self._open_tasks.fetch_versions(await fetch_head(self._rpc))
+
     async def fetch_posting(self, task: Task, vote: Vote) -> Posting | None:
         """Return the transaction that posted a certificate for exactly this vote, or None."""
         head = await fetch_head(self._rpc)
         fact_class: type[TaskSubmitted | TaskRejected] = TaskSubmitted if vote.approved else TaskRejected
         event = self._center.abi.get_event(fact_class.__name__)
-        log_filter = LogFilter((self._center.address,), (event.hash,))
+        log_filter = LogFilter((self._center.address,), (event.hash,), (task.task_id,))
         last = BlockNumber(min(head.number, task.deadline))
         async for span in scan_spans(self._rpc, log_filter, task.seed_block, last, pace=self._pace):
             for log in span.logs:
@@ -209,7 +213,7 @@ class ChainTaskReader:
         """Rebuild a task's input from contract events, and verify it against the on-chain root hash."""
         project = await self._market_reader.fetch_project(stored.project_id)
         opened_at = BlockNumber(stored.seed_block - project.params.seed_delay)
-        opened = await self._history.fetch_opened(task_id, opened_at)
+        opened = await self._history.fetch_opened(task_id, opened_at, stored.input_root)
         champion, challenger = [
             project.params.parameters_cid
             if index == BASELINE_INDEX

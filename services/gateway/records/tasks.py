@@ -1,7 +1,7 @@
 """Tracks the open tasks and their operator sets, which decide whose records the gateway forwards."""
 
 import asyncio
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple, Protocol
 
 from zarathustra.core.errors import Retry
@@ -18,9 +18,7 @@ MAX_TASKS: Final = 20_000  # the newest; twice as many as a performer tracks
 class OpenTaskReader(Protocol):
     """The part of `ChainTaskReader` that the gateway needs."""
 
-    async def fetch_open_tasks(self) -> Sequence[TaskId]: ...
-
-    async def fetch_set_versions(self, task_ids: Sequence[TaskId]) -> list[SetVersion]: ...
+    async def fetch_open_versions(self) -> Mapping[TaskId, SetVersion]: ...
 
     async def fetch_operator_set(self, version: SetVersion) -> OperatorSet: ...
 
@@ -65,16 +63,11 @@ class ActiveTasks:
             head = await clock.wait_for_next(head)
 
     async def refresh(self, head: BlockNumber) -> None:
-        """Read the open tasks, and the sets of the new ones. Raises Retry if no node responds."""
-        old, open_tasks = self._known, (await self._reader.fetch_open_tasks())[-MAX_TASKS:]
-        young = [one for one in open_tasks if one not in old or head - old[one].first_seen < REORG_BLOCKS]
-        versions = dict(zip(young, await self._reader.fetch_set_versions(young) if young else (), strict=True))
-        sets = {version: await self._reader.fetch_operator_set(version) for version in {*versions.values()} if version}
+        """Read the open tasks and their sets. Raises Retry if no node responds."""
+        old, versions = self._known, await self._reader.fetch_open_versions()
+        sets = {version: await self._reader.fetch_operator_set(version) for version in {*versions.values()}}
         known = {task_id: one for task_id, one in old.items() if head - one.last_seen <= GRACE_BLOCKS}
-        for task_id in open_tasks:
-            before = old.get(task_id)
-            operators = sets.get(versions.get(task_id, SetVersion(0))) or (before and before.operators)
-            if operators:  # otherwise a reorg has just removed the task
-                known[task_id] = _Known(operators, before.first_seen if before else head, head)
+        for task_id, version in list(versions.items())[-MAX_TASKS:]:
+            known[task_id] = _Known(sets[version], old[task_id].first_seen if task_id in old else head, head)
         self._known, self.head = known, head
         self.loaded.set()

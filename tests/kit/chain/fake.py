@@ -197,6 +197,9 @@ class FakeChain:
         self._check_reachable()
         return [task_id for task_id, task in self._tasks.items() if task.status is TaskStatus.OPEN]
 
+    async def fetch_open_versions(self) -> dict[TaskId, SetVersion]:
+        return {one: self._tasks[one].set_version for one in await self.fetch_open_tasks()}
+
     async def fetch_posting(self, task: Task, vote: Vote) -> Posting | None:
         self._check_reachable()
         return self.postings.get(vote)

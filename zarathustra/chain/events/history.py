@@ -28,6 +28,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex, TaskId
 
 MAX_REMEMBERED_PROJECTS: Final = 1_000  # the oldest are evicted; flooding the cache costs a project each
+MAX_PREFETCHED: Final = 10_000  # logs; anybody can fill blocks with events
 MOVES: Final = ("SubmissionRevealed", "SubmissionReopened", "SubmissionSettled")  # these can unblock the queue
 
 F = TypeVar("F")
@@ -45,6 +46,7 @@ class ChainHistory:
         self._center = deployment.get_contract(abi.ATTESTATION_CENTER)
         self._pace = Pace()
         self._params = BoundedDict[ProjectId, ProjectParams](MAX_REMEMBERED_PROJECTS)
+        self._prefetched = BoundedDict[tuple[object, ...], Log](MAX_PREFETCHED)
 
     async def fetch_params(self, project_id: ProjectId, created_at: BlockNumber, is_stored: IsStored) -> ProjectParams:
         """Return a project's parameters from its `ProjectCreated` event.
@@ -55,32 +57,26 @@ class ChainHistory:
         known = self._params.get(project_id)
         if known is not None and is_stored(known):
             return known
-        topics = (_to_topic(project_id),)
-        for fact in await self._fetch_events_in_block(
-            self._deployment.get_market(project_id), ProjectCreated, created_at, topics
-        ):
-            if is_stored(fact.params):
-                self._params[project_id] = fact.params
-                return fact.params
-        raise _missing_event_error("ProjectCreated", created_at)
+        market, topics = self._deployment.get_market(project_id), (_to_topic(project_id),)
+        fact = await self._fetch_event(market, ProjectCreated, created_at, topics, lambda one: is_stored(one.params))
+        self._params[project_id] = fact.params
+        return fact.params
 
     async def fetch_revealed(
         self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber, expected: bytes
     ) -> Cid:
         """Return the model CID that a submission revealed in `block`. `expected` is the CID's hash in storage."""
-        topics = (_to_topic(project_id), _to_topic(index))
-        for fact in await self._fetch_events_in_block(
-            self._deployment.get_market(project_id), SubmissionRevealed, block, topics
-        ):
-            if cid_hash(Cid(fact.parameters_cid)) == expected:
-                return Cid(fact.parameters_cid)
-        raise _missing_event_error("SubmissionRevealed", block)
+        market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
+        fact = await self._fetch_event(
+            market, SubmissionRevealed, block, topics, lambda one: cid_hash(Cid(one.parameters_cid)) == expected
+        )
+        return Cid(fact.parameters_cid)
 
-    async def fetch_opened(self, task_id: TaskId, block: BlockNumber) -> TaskOpened:
-        """Return a task's `TaskOpened` event, which must be in `block`."""
-        for fact in await self._fetch_events_in_block(self._center, TaskOpened, block, (task_id,)):
-            return fact
-        raise _missing_event_error("TaskOpened", block)
+    async def fetch_opened(self, task_id: TaskId, block: BlockNumber, root: bytes | None = None) -> TaskOpened:
+        """Return a task's `TaskOpened` event, which must be in `block`. `root` is its input's hash in storage."""
+        return await self._fetch_event(
+            self._center, TaskOpened, block, (task_id,), lambda one: root in (None, one.input_root)
+        )
 
     async def fetch_settled(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber, last: BlockNumber
@@ -163,13 +159,35 @@ class ChainHistory:
             for log in span.logs:
                 yield log
 
-    async def _fetch_events_in_block(
-        self, contract: Contract, fact_class: type[F], block: BlockNumber, topics: tuple[bytes, ...]
-    ) -> list[F]:
+    async def _fetch_event(
+        self,
+        contract: Contract,
+        fact_class: type[F],
+        block: BlockNumber,
+        topics: tuple[bytes, ...],
+        is_stored: Callable[[F], bool],
+    ) -> F:
+        """Return the event in `block` that has these topics and matches the contract's storage.
+
+        The query also prefetches the block's other events of this type, which a burst of tasks needs next. Each is used
+        once, and only if it still matches storage, so neither a reorg nor a false response sticks.
+        """
         entry = contract.abi.get_event(fact_class.__name__)
-        log_filter = LogFilter((contract.address,), (entry.hash,), topics)
-        logs = await fetch_logs_between(self._rpc, log_filter, block, block, expected=entry.name)
-        return [decode_fact_of(fact_class, entry, log.topics, log.data) for log in logs]
+        key = contract.address, block, entry.hash, *topics
+
+        def take() -> F | None:
+            log = self._prefetched.pop(key, None)
+            fact = None if log is None else decode_fact_of(fact_class, entry, log.topics, log.data)
+            return fact if fact is not None and is_stored(fact) else None
+
+        if (fact := take()) is not None:
+            return fact
+        log_filter = LogFilter((contract.address,), (entry.hash,))
+        for log in await fetch_logs_between(self._rpc, log_filter, block, block, expected=entry.name):
+            self._prefetched[contract.address, block, *log.topics[: 1 + len(topics)]] = log
+        if (fact := take()) is None:
+            raise _missing_event_error(entry.name, block)
+        return fact
 
 
 def _to_topic(number: int) -> bytes:

@@ -127,6 +127,7 @@ class HttpRpc(Rpc):
         self._on_request = on_request
         self._http = HttpClient(Timeouts(total=timeout_s), guard=None, connections=MAX_CONNECTIONS, decompresses=True)
         self._watch: asyncio.Task[None] | None = None
+        self._id_checks: dict[str, asyncio.Task[list[Any]]] = {}  # the latest for each URL
         self._has_heads = asyncio.Event()
         self._was_called = asyncio.Event()
         self._required, self._required_until = BlockNumber(0), 0.0
@@ -141,9 +142,8 @@ class HttpRpc(Rpc):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        if self._watch is not None:
-            self._watch.cancel()
-            await asyncio.wait({self._watch})
+        running = [task for task in (self._watch, *self._id_checks.values()) if task is not None and task.cancel()]
+        await asyncio.gather(*running, return_exceptions=True)
         await self._http.__aexit__()
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
@@ -242,9 +242,16 @@ class HttpRpc(Rpc):
 
     async def _check_chain_id(self, endpoint: Endpoint) -> None:
         """Check an endpoint's chain id on first use and after a failure. Raises Retry(BAD_SETTING) on a mismatch."""
-        if self._chain_id is not None and not endpoint.is_identified:
-            await self._send_request(endpoint, [build_chain_id_check(self._chain_id)])
-            endpoint.is_identified = True
+        if self._chain_id is None or endpoint.is_identified:
+            return
+        check = self._id_checks.get(endpoint.url)  # shared, or every waiting call would add to a slow node's load
+        if check is None or check.done():
+            sending = self._send_request(endpoint, [build_chain_id_check(self._chain_id)])
+            check = self._id_checks[endpoint.url] = asyncio.create_task(sending)
+            check.add_done_callback(lambda done: done.cancelled() or done.exception())  # all callers may have left
+        await asyncio.wait({check})
+        check.result()
+        endpoint.is_identified = True
 
     async def _watch_heads(self) -> None:
         """Periodically compare the endpoints' latest blocks, until cancelled."""

@@ -16,6 +16,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
+from zarathustra.core.task import Task
 from zarathustra.core.types import BlockHash, BlockNumber, TaskId
 from zarathustra.operator.chain_state.head import BlockClock
 
@@ -107,6 +108,11 @@ class TaskUpdates:
             if has_missed_some or news.tasks is None or task_id in news.tasks:
                 return
             known = head
+
+    async def wait_for_change(self, task: Task, after: BlockNumber) -> BlockNumber:
+        """Wait until the task may have changed since block `after`, or until its deadline, and return the head."""
+        await self.wait(task.task_id, after=after, until=task.deadline)
+        return self._clock.head
 
     async def fetch_task_changes(self, head: BlockNumber) -> News:
         """Return the tasks that changed since the last check. Callers at the same head share one successful query.

@@ -268,3 +268,9 @@ async def test_closed_rpc_client_leaves_no_tasks_and_rejects_calls() -> None:
     assert asyncio.all_tasks() == {asyncio.current_task()}
     with pytest.raises(RuntimeError, match="not open"):
         await rpc.call("a")
+
+
+async def test_concurrent_calls_share_one_check_of_the_chain_id() -> None:
+    async with serve(answer_with("0x1")) as node, HttpRpc([node.url], chain_id=1) as rpc:
+        await asyncio.gather(*(rpc.call("a") for _ in range(10)))
+    assert (node.count("eth_chainId"), node.count("a")) == (1, 10)

@@ -1,6 +1,7 @@
 """Tests of the indexer's chain follower on anvil: reorgs, reverted snapshots, restarts and provider faults."""
 
 import random
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
@@ -9,6 +10,7 @@ import pytest_asyncio
 
 from tests.kit.chain.anvil import REORGANISABLE_BLOCKS, mine, reorganise
 from tests.kit.chain.event_chain import Crash, FakeSink
+from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import TestMarket, deploy_market, make_params
 from zarathustra.chain.abi import MODEL_SUBMISSION, encode_call, load_abi
 from zarathustra.chain.events.follow import ChainFollower
@@ -221,3 +223,23 @@ async def try_turn(scene: Scene, generator: random.Random, provider: Rpc) -> Non
     except Crash:
         scene.restart(provider)
     scene.sink.effects_left = None
+
+
+async def test_idle_follower_skips_empty_blocks_cheaply_and_finds_the_next_event(scene: Scene) -> None:
+    methods = Counter[str]()
+
+    async def note(calls: Sequence[Call]) -> None:
+        methods.update(call.method for call in calls)
+
+    follower = scene.restart(HookedRpc(scene.rpc, before=note))
+    await scene.catch_up()
+    await mine(scene.rpc, 5)
+    methods.clear()
+    assert await follower.catch_up(is_idle=True)
+    assert methods == {"eth_getBlockByNumber": 4, "eth_getLogs": 1}
+    assert follower.tip.number == await scene.fetch_head()
+
+    await scene.top_up()
+    await mine(scene.rpc, 4)
+    assert await follower.catch_up(is_idle=True)
+    assert scene.sink.list_live() == await scene.fetch_truth()

@@ -67,3 +67,9 @@ async def test_transactions_are_never_batched(node: FakeRpc) -> None:
     sending = (rpc.call("eth_sendRawTransaction", number) for number in (1, 2))
     assert await within(asyncio.gather(*sending, ask(rpc, -1), return_exceptions=True))
     assert [call.params for call in node.calls if call.method == "eth_sendRawTransaction"] == [(1,), (2,)]
+
+
+async def test_identical_calls_are_sent_once_and_parsed_for_each_caller(node: FakeRpc) -> None:
+    rpc = BatchingRpc(node)
+    assert await within(asyncio.gather(ask(rpc, 1, 2), rpc.call("eth_call", 1, parse=str))) == [[2, 4], "2"]
+    assert node.batches == [2]

@@ -269,7 +269,7 @@ async def test_sweep_repeats_after_its_interval(scene: Scene) -> None:
 
 async def test_sweep_rereads_few_tasks_and_projects_when_nothing_is_due(scene: Scene) -> None:
     """Untrusted users control the number of tasks and projects, so idle ones must be cheap."""
-    scene.chain.project_count = 50
+    scene.chain.project_count = 51  # one has the open tasks, and is not read at all
     for number in range(50):
         await open_task(scene.chain, MemoryStore(), number=number)
     await scene.start(STRANGER, sweep_blocks=1)

@@ -42,7 +42,10 @@ DAY: Final = 86_400
 MIB: Final = 1 << 20
 FREE_PLAN: Final = Limits(credits_per_second=500)
 OPERATOR: Final = ("performer-1", "validator-1", "aggregator-1", "gateway-1")  # these share an API key
-TUNED: Final = ("POLL_SECONDS", "POLL_INTERVAL_MS", "SWEEP_SECONDS", "KEEPER_SWEEP_BLOCKS", "RETRY_DELAY_MS")
+TUNED: Final = (
+    *("POLL_SECONDS", "POLL_INTERVAL_MS", "SWEEP_SECONDS", "RETRY_DELAY_MS"),
+    *("KEEPER_SWEEP_BLOCKS", "TAKEOVER_BLOCKS", "COLLECT_BLOCKS"),
+)
 EMIT_LOG: Final = "0x5f5fa0"  # PUSH0 PUSH0 LOG0
 
 
@@ -63,9 +66,10 @@ async def measure(directory: Path) -> None:
     ):
         filling = asyncio.create_task(fill_blocks(devnet))
         async with report_phase("start", devnet, provider):
-            specs = [restore_defaults(spec, provider) for spec in build_specs(devnet) if spec.name != "notifier"]
+            specs = [spec for spec in build_specs(devnet) if spec.name != "notifier"]
             for spec in specs:
-                devnet.supervisor.start(spec)
+                url = provider.get_url(spec.name, key="site" if spec.name in OPERATOR else None)
+                devnet.supervisor.start(restore_defaults(spec, url))
             await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
         async with report_phase("competition", devnet, provider):
             await hold_competition(devnet, plan, TicketFolder(work / "tickets"))
@@ -75,11 +79,11 @@ async def measure(directory: Path) -> None:
         filling.cancel()
 
 
-def restore_defaults(spec: ProcessSpec, provider: Provider) -> ProcessSpec:
-    """Remove the devnet's fast polling from a service, and connect it to the provider."""
+def restore_defaults(spec: ProcessSpec, rpc_url: str) -> ProcessSpec:
+    """Remove the devnet's fast polling from a service, and connect it to `rpc_url`."""
     settings = {name: text for name, text in spec.environment.items() if name.removeprefix(PREFIX) not in TUNED}
     if PREFIX + "ETH_RPC_URLS" in settings:
-        settings[PREFIX + "ETH_RPC_URLS"] = provider.get_url(spec.name, key="site" if spec.name in OPERATOR else None)
+        settings[PREFIX + "ETH_RPC_URLS"] = rpc_url
     return replace(spec, environment=settings)
 
 

@@ -1,117 +1,229 @@
-"""Measures the latency that the services add to a settlement: `python -m benchmarks.settlement [COUNT]`.
+"""Sends bursts of tasks through three sites on real Kafka, and measures them until all are settled.
 
-It runs a development network and settles COUNT submissions in sequence. For each submission it measures:
+    python -m benchmarks.settlement 100 1000 --restart-broker
+    python -m benchmarks.settlement 60 --sites 1 --replicas 1 4
 
-      seed block confirmed ──▶ certificate sent          the services' time, without the evaluation
-      reveal mined ──▶ settled                           the time that a contributor waits, including blocks
+Each task is a new project's baseline, a tiny network. Services have their default settings, and blocks take twelve
+seconds. The sites share one evaluator. With `--replicas`, its workers wait for four seconds in each task.
 """
 
+import argparse
 import asyncio
 import json
 import math
-import sys
-import tempfile
+import os
 import time
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
 
+import aiohttp
+import psutil
+from aiohttp import web
 from rich.console import Console
 
-from devnet.accounts import open_account
-from devnet.bootstrap import ETHER
-from devnet.demo import TERMS, submit
-from devnet.example import load_artefacts
-from devnet.network import Devnet, run_devnet
-from devnet.parts.chains import BLOCK_TIME_S
+from benchmarks.operator_site import BLOCK_SECONDS, MIB, measure_memory, restore_defaults
+from devnet.network import READY_SECONDS, Devnet, SpecBuilder, run_devnet
+from devnet.parts.ports import find_free_port
+from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
+from tests.kit.chain.market import make_params
+from tests.kit.scoring.artefacts import SQUARE, evaluator, square_parameters
+from zarathustra.chain import abi
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.events.logs import Log, LogFilter, fetch_logs_between
+from zarathustra.chain.nodes.quantities import format_data
+from zarathustra.chain.nodes.rpc import Call
 from zarathustra.chain.reader import CACHE_DEPTH
-from zarathustra.core.types import BlockNumber, Wei
-from zarathustra.drafting.baselines.networks import build_random_parameters
-from zarathustra.operator.service import TaskServiceSettings
-from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
-from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.core.project import ProjectParams
+from zarathustra.core.types import BlockNumber
+from zarathustra.runtime.http import serve_http
+from zarathustra.store.memory import MemoryStore
+from zarathustra.store.writer import Writer
 from zarathustra.telemetry.log import configure_logging
 
-DEFAULT_COUNT = 25
-HEAD_POLL_S = 0.02
+ATTEMPT_BLOCKS: Final = 100
+CREATION_GAS: Final = 600_000
+
+Calls = defaultdict[str, Counter[str]]
+"""RPC calls by service and method."""
 
 
 @dataclass(frozen=True)
-class Timing:
-    """The timings of one submission in seconds. `line` is the services' time, without the evaluation."""
+class Bench:
+    """A running network, the calls of its services, and the project that each task publishes."""
 
-    line: float
-    evaluation: float
-    total: float
+    devnet: Devnet
+    calls: Calls
+    params: ProjectParams
+
+    async def run_burst(self, count: int, *, restarts_broker: bool) -> None:
+        """Open `count` tasks, wait for their verdicts, and print the figures."""
+        first, cpu = BlockNumber((await fetch_head(self.devnet.rpc)).number + 1), self._measure_cpu()
+        self.calls.clear()
+        started, memory = time.monotonic(), Counter[str]()
+        async with asyncio.timeout(2 * ATTEMPT_BLOCKS * BLOCK_SECONDS), asyncio.TaskGroup() as group:
+            if restarts_broker:
+                group.create_task(self._restart_broker(self._count_votes() + count // 4))
+            await self._open_tasks(count)
+            while len(settled := await self._fetch_logs("TaskSubmitted", first)) < count:
+                await asyncio.sleep(BLOCK_SECONDS / 4)
+                memory |= {name: measure_memory(pid) for name, pid in self._list_pids().items()}
+        seconds = time.monotonic() - started
+        print(f"\n{count} tasks in {seconds:.0f} s: {count / seconds:.2f} a second, at load {os.getloadavg()[0]:.1f}")
+        self._report_costs(count, self._measure_cpu() - cpu, memory)
+        await self._report_chain(await self._fetch_logs("TaskOpened", first), settled)
+
+    async def _open_tasks(self, count: int) -> None:
+        rpc, market = self.devnet.rpc, self.devnet.network.deployment.get_contract(abi.MODEL_SUBMISSION)
+        owners = await rpc.call("eth_accounts")  # a performer limits the tasks of each owner
+        request = {
+            "to": format_data(market.address),
+            "data": format_data(abi.encode_call(market.abi, "createProject", self.params)),
+            "value": hex(self.params.pool + self.params.budget),
+            "gas": hex(CREATION_GAS),
+            "maxFeePerGas": hex(10**12),  # full blocks raise the base fee
+            "maxPriorityFeePerGas": "0x1",
+        }
+        for number in range(count):
+            await rpc.call("eth_sendTransaction", request | {"from": owners[number % len(owners)]})
+
+    async def _restart_broker(self, after_votes: int) -> None:
+        """Kill the first site's broker in mid-burst. If it stayed stuck, its tasks would wait for ATTEMPT_BLOCKS."""
+        while self._count_votes() < after_votes:
+            await asyncio.sleep(0.2)
+        await self.devnet.broker.kill()
+        killed = time.monotonic()
+        await self.devnet.broker.start()
+        print(f"\nthe first site's broker was down for {time.monotonic() - killed:.0f} s", flush=True)
+
+    def _count_votes(self) -> int:
+        return (self.devnet.directory / "logs" / "validator-1.log").read_text().count("Vote signed")
+
+    async def _fetch_logs(self, event: str, first: BlockNumber) -> Sequence[Log]:
+        rpc, center = self.devnet.rpc, self.devnet.network.deployment.get_contract(abi.ATTESTATION_CENTER)
+        log_filter, head = LogFilter((center.address,), (center.abi.get_event(event).hash,)), await fetch_head(rpc)
+        return await fetch_logs_between(rpc, log_filter, first, head.number) if first <= head.number else ()
+
+    def _list_pids(self) -> dict[str, int]:
+        pids = {one.spec.name: one.pid for one in self.devnet.supervisor.processes}
+        pids |= {f"kafka-{site.number}": site.broker.pid for site in self.devnet.sites}
+        return {name: pid for name, pid in pids.items() if pid and not name.startswith("evaluator")}
+
+    def _measure_cpu(self) -> Counter[str]:
+        """Return each process's CPU time in milliseconds."""
+        used = Counter[str]()
+        for name, pid in self._list_pids().items():
+            with suppress(psutil.Error):
+                used[name] = int(1_000 * sum(psutil.Process(pid).cpu_times()[:2]))
+        return used
+
+    def _report_costs(self, count: int, cpu: Mapping[str, int], memory: Mapping[str, int]) -> None:
+        calls = {name: methods.total() for name, methods in self.calls.items()}
+        print(f"{'for each site':14}{'RPC calls/task':>16}{'CPU ms/task':>13}{'peak MiB':>10}")
+        for service in [*sorted({name.partition("-")[0] for name in memory}), ""]:
+            made, spent, held = (
+                sum(value for name, value in table.items() if name.startswith(service)) / len(self.devnet.sites)
+                for table in (calls, cpu, memory)
+            )
+            methods = dict(self.calls[service].most_common(4)) or ""
+            print(f"{service or 'total':14}{made / count:16.1f}{spent / count:13.0f}{held / MIB:10.0f}  {methods}")
+        print("restarted services:", sum(one.restarts for one in self.devnet.supervisor.processes))
+
+    async def _report_chain(self, opened: Sequence[Log], settled: Sequence[Log]) -> None:
+        opened_at = {log.topics[1]: log.block_number for log in opened}
+        blocks = [log.block_number - opened_at[log.topics[1]] for log in settled]
+        print(f"blocks to a verdict: {min(blocks)} to {max(blocks)}, median {percentile(blocks, 50)}")
+        print(f"{len(settled)} certificates in {len({log.transaction_hash for log in settled})} transactions")
+        rpc, hashes = self.devnet.rpc, {log.transaction_hash for log in (*opened, *settled)}
+        receipts = await rpc.call_many([Call("eth_getTransactionReceipt", (format_data(one),)) for one in hashes])
+        gas = sum(int(receipt["gasUsed"], 16) for receipt in receipts) // len(settled)
+        limit = int((await rpc.call("eth_getBlockByNumber", "latest", False))["gasLimit"], 16)
+        print(f"{gas:,} gas a task: blocks of {limit:,} allow {limit / gas / BLOCK_SECONDS:.2f} a second", flush=True)
 
 
-class HeadWatch:
-    """Notes when each block was first seen, by this machine's clock."""
-
-    def __init__(self, devnet: Devnet) -> None:
-        self._devnet = devnet
-        self.seen: dict[BlockNumber, float] = {}
-
-    async def run(self) -> None:
-        while True:
-            head = BlockNumber(int(await self._devnet.rpc.call("eth_blockNumber"), 16))
-            self.seen.setdefault(head, time.time())
-            await asyncio.sleep(HEAD_POLL_S)
-
-
-async def age_operator_set(devnet: Devnet, block_time_s: int) -> None:
-    """Mine enough blocks for the operator set to be cached. A recent set is read each time, in case of a reorg."""
-    await devnet.rpc.call("anvil_mine", hex(CACHE_DEPTH), hex(block_time_s))
-
-
-async def measure(count: int, directory: Path) -> list[Timing]:
-    """Settle `count` submissions and time each."""
-    artefacts = load_artefacts()
-    terms = replace(TERMS, pool=Wei(6 * ETHER), budget=Wei(10 * ETHER))
-    async with run_devnet(directory, Progress(Console())) as devnet, open_account(devnet) as owner:
-        await age_operator_set(devnet, BLOCK_TIME_S)
-        watch = HeadWatch(devnet)
-        watching = asyncio.create_task(watch.run())
-        project_id = await publish_project(owner, artefacts, terms)
-        await wait_for_project_open(owner.reader, project_id)
-        timings = []
-        parameters = directory / "model.safetensors"
-        async with open_account(devnet) as contributor:
-            for number in range(count):
-                parameters.write_bytes(build_random_parameters(artefacts.architecture, seed=100 + number, scale=2.0))
-                index = await submit(contributor, project_id, parameters)
-                revealed = time.time()
-                submission = await wait_for_outcome(owner.reader, project_id, index)
-                task = await owner.reader.tasks.fetch_task(submission.task_id)
-                timings.append(
-                    _read_timing(
-                        devnet, watch, BlockNumber(task.seed_block + TaskServiceSettings.confirmations), revealed
-                    )
-                )
-        watching.cancel()
-    return timings
+async def measure(options: argparse.Namespace, directory: Path) -> None:
+    calls: Calls = defaultdict(Counter)
+    async with (
+        run_devnet(
+            directory,
+            Progress(Console(stderr=True)),
+            operator_count=options.sites,
+            site_count=options.sites,
+            block_time_s=BLOCK_SECONDS,
+            choose_specs=lambda _: (),
+        ) as devnet,
+        count_calls(devnet.chain.url, calls) as url,
+    ):
+        await devnet.rpc.call("anvil_mine", hex(CACHE_DEPTH), "0x0")  # a younger operator set is not cached
+        bench, build = Bench(devnet, calls, await store_project(devnet)), SpecBuilder(devnet)
+        roles = (build.performer, build.validator, build.aggregator)
+        for spec in [*map(build.gateway, devnet.sites), *(role(keys) for role in roles for keys in devnet.operators)]:
+            devnet.supervisor.start(restore_defaults(spec, f"{url}/{spec.name.partition('-')[0]}"))
+        for replicas in options.replicas:
+            async with run_evaluators(devnet, build_evaluators(build, replicas)):
+                for number, count in enumerate(options.counts):
+                    await bench.run_burst(count, restarts_broker=options.restart_broker and not number)
 
 
-def _read_timing(devnet: Devnet, watch: HeadWatch, usable: BlockNumber, revealed: float) -> Timing:
-    """Read from the services' logs when they evaluated and when the certificate was sent."""
-    logs = devnet.directory / "logs"
-    begun = watch.seen[usable]
-    evaluations = [line for line in _read_log(logs / "evaluator.log", "Evaluated") if _time_of(line) > begun]
-    sent = _read_log(logs / "aggregator-1.log", "Transaction signed")
-    sent_at = next(at for at in map(_time_of, sent) if at > begun)
-    evaluation = max(float(line["seconds"]) for line in evaluations)
-    return Timing(line=sent_at - begun - evaluation, evaluation=evaluation, total=time.time() - revealed)
+def build_evaluators(build: SpecBuilder, replicas: int | None) -> list[ProcessSpec]:
+    """Return the real evaluator, or replicas of the waiting one. Clients send all requests to the first."""
+    real = build.service("evaluator", "services.evaluator")
+    if replicas is None:
+        return [real]
+    listens = [real.ready_url.split("/")[2], *(f"127.0.0.1:{find_free_port()}" for _ in range(1, replicas))]
+    module, peers = "benchmarks.waiting_evaluator", ",".join(listens)
+    return [
+        build.service(f"evaluator-{number}-of-{replicas}", module, HTTP_LISTEN=listen, PEERS=peers)
+        for number, listen in enumerate(listens, 1)
+    ]
 
 
-def _read_log(path: Path, event: str) -> list[dict[str, float | str]]:
-    lines = (json.loads(line) for line in path.read_text().splitlines() if line.startswith("{"))
-    return [line for line in lines if line.get("event") == event]
+@asynccontextmanager
+async def run_evaluators(devnet: Devnet, specs: Sequence[ProcessSpec]) -> AsyncIterator[None]:
+    """Run evaluators, and afterwards print how fast they drained the backlog, without the waits for blocks."""
+    supervisor = devnet.supervisor
+    logs = [supervisor.start(spec).log_file for spec in specs]
+    await supervisor.wait_until_ready([one.spec.name for one in supervisor.processes], timeout_s=READY_SECONDS)
+    yield
+    lines = [json.loads(line) for log in logs for line in log.read_text().splitlines() if '"Evaluated"' in line]
+    ends = [datetime.fromisoformat(line["timestamp"]).timestamp() for line in lines]
+    seconds = max(ends) - min(end - line["seconds"] for end, line in zip(ends, lines, strict=True))
+    print(f"evaluator replicas: {len(specs)}, with {len(lines)} evaluations within {seconds:.0f} s", flush=True)
+    for spec in specs:
+        await supervisor.remove(spec.name)
 
 
-def _time_of(line: dict[str, float | str]) -> float:
-    return datetime.fromisoformat(str(line["timestamp"])).timestamp()
+async def store_project(devnet: Devnet) -> ProjectParams:
+    """Give every site the files that all projects share."""
+    files = {"architecture": SQUARE, "evaluator": evaluator(), "parameters": square_parameters(), "metadata": b"{}"}
+    for site in devnet.sites:
+        writer = Writer(site.store_url, source=MemoryStore())
+        cids = {f"{name}_cid": await writer.add(content) for name, content in files.items()}
+    return replace(make_params(), **cids, attempt_blocks=ATTEMPT_BLOCKS, seed_delay=4)
+
+
+@asynccontextmanager
+async def count_calls(node_url: str, calls: Calls) -> AsyncIterator[str]:
+    """Run a proxy that counts calls by the URL's path. `serve_provider` splits batches, which would slow the node."""
+
+    async def forward(request: web.Request) -> web.Response:
+        body = await request.json()
+        calls[request.match_info["service"]].update(
+            one["method"] for one in (body if isinstance(body, list) else [body])
+        )
+        async with session.post(node_url, json=body) as response:
+            return web.json_response(body=await response.read())
+
+    app = web.Application()
+    app.add_routes([web.post("/{service}", forward)])
+    async with aiohttp.ClientSession() as session, serve_http(app, "127.0.0.1:0") as port:
+        yield f"http://127.0.0.1:{port}"
 
 
 def percentile(values: Sequence[float], percent: float) -> float:
@@ -121,19 +233,14 @@ def percentile(values: Sequence[float], percent: float) -> float:
 
 
 def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("counts", type=int, nargs="*", default=[100, 1_000], help="the number of tasks in each burst")
+    parser.add_argument("--sites", type=int, default=3)
+    parser.add_argument("--replicas", type=int, nargs="+", default=[None], help="numbers of waiting evaluators")
+    parser.add_argument("--restart-broker", action="store_true", help="kill and restart a broker in the first burst")
     configure_logging("benchmark", level="WARNING")
-    count = int(sys.argv[1]) if len(sys.argv) > 1 else DEFAULT_COUNT
-    with tempfile.TemporaryDirectory() as folder:
-        timings = asyncio.run(measure(count, Path(folder)))
-    blocks = (TERMS.seed_delay + TaskServiceSettings.confirmations) * BLOCK_TIME_S
-    print(f"{count} submissions, block time {BLOCK_TIME_S} s")
-    for name, values in (
-        ("services, without blocks, evaluation", [timing.line for timing in timings]),
-        ("evaluation", [timing.evaluation for timing in timings]),
-        ("reveal to settlement", [timing.total for timing in timings]),
-    ):
-        p50, p99 = percentile(values, 50), percentile(values, 99)
-        print(f"  {name:<36} p50 {p50:6.2f} s   p99 {p99:6.2f} s   p50 / {blocks} s of seed delay = {p50 / blocks:.2f}")
+    with TemporaryDirectory(prefix="settlement-") as folder:
+        asyncio.run(measure(parser.parse_args(), Path(folder)))
 
 
 if __name__ == "__main__":

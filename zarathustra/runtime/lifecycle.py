@@ -190,7 +190,8 @@ async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runti
     async with AsyncExitStack() as stand_in:
         listen = getattr(settings, "http_listen", "127.0.0.1:0")
         with suppress(OSError):  # a command may run next to its service; `serve` reports a port in use
-            await stand_in.enter_async_context(serve_http(build_app(health, Metrics(service)), listen))
+            app = build_app(health, Metrics(service), [web.route("*", "/{path:.*}", _on_early_request)])
+            await stand_in.enter_async_context(serve_http(app, listen))
         while not stop.is_set():
             runtime = Runtime(service, stop=stop, tracer=tracer, stand_in=stand_in)
             try:
@@ -202,6 +203,11 @@ async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runti
                 is_new = health.wait_for("start", error.reason.code)  # warn only once, as an outage may be long
                 (log.warning if is_new else log.debug)("Start waits", reason=error.reason.code, error=str(error))
                 await pause(stop, START_AGAIN_SECONDS)
+
+
+async def _on_early_request(_request: web.Request) -> web.Response:
+    """Ask a client to come back. It would take the status 404 for a wrong URL or a missing file."""
+    return web.Response(status=503, text="the service is starting")
 
 
 async def _as_coroutine(job: Job) -> None:

@@ -110,6 +110,8 @@ async def test_service_is_live_but_not_ready_until_the_bus_is_reachable(tmp_path
         status, readiness = await ask(f"http://{listen}/readyz")
         assert status == 503
         reasons.append(readiness["waiting_for"]["start"])
+        async with aiohttp.request("POST", f"http://{listen}/v1/any") as early:
+            assert early.status == 503
         if len(reasons) > 1:
             bus.touch()
         await start(settings, runtime)

@@ -16,6 +16,8 @@ services:
   chain:
     extends: {<<: *website, service: relayer-evaluator} # for its lack of privileges
     command: [services.chain]
+    mem_limit: 1g # geth builds a whole response in memory
+    env_file: [chain.env]
     environment:
       DATA_DIR: /var/lib/zarathustra/chain
       CHAIN_ID: ${CHAIN_ID:?}
@@ -65,6 +67,7 @@ services:
   gateway:
     extends: {<<: *website, service: mirror}
     depends_on: *founded
+    env_file: [operator.env]
     environment:
       MIRROR: "false"
       OPERATORS: ${OPERATORS}

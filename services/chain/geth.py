@@ -51,7 +51,7 @@ class GethRpc(Rpc):
 
 
 class Geth:
-    """The geth program with its database folder. Its methods raise Retry(RPC_UNREACHABLE) if geth fails."""
+    """The geth program with its database folder. Its methods raise Retry if geth fails."""
 
     def __init__(self, program: str, folder: Path) -> None:
         if shutil.which(program) is None:
@@ -77,7 +77,7 @@ class Geth:
 
     @asynccontextmanager
     async def run(self, chain_id: int) -> AsyncIterator[GethRpc]:
-        """Start geth, and yield its client once it listens."""
+        """Start geth, and yield its client once it listens. Raises Retry(RPC_ERROR) if geth itself gives up."""
         with TemporaryDirectory() as folder:  # a socket's path must be short
             socket = Path(folder, "geth.ipc")
             (config := Path(folder, "geth.toml")).write_text(WITHOUT_PEER_PORT)
@@ -91,7 +91,8 @@ class Geth:
             try:
                 while not await _responds(rpc := GethRpc(socket)):
                     if process.returncode is not None:
-                        raise Retry(Reason.RPC_UNREACHABLE, "geth did not start", status=process.returncode)
+                        reason = Reason.RPC_ERROR if process.returncode > 0 else Reason.RPC_UNREACHABLE
+                        raise Retry(reason, "geth did not start", status=process.returncode)
                     await asyncio.sleep(POLL_SECONDS)
                 yield rpc
             finally:

@@ -1,22 +1,24 @@
 """The chain's JSON-RPC endpoint, which passes filtered requests on to geth."""
 
 import asyncio
-from contextlib import AsyncExitStack
 from http import HTTPStatus
 from typing import Final
+from weakref import WeakValueDictionary
 
 from aiohttp import web
 
 from services.chain.geth import GethRpc
-from services.chain.requests import filter_request
+from services.chain.requests import Request, filter_request
 from services.chain.settings import Settings
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.web.body import find_status, read_within
 
 MAX_BODY_BYTES: Final = 512 * 1024  # geth accepts transactions of 128 KiB, and they arrive in hexadecimal
+MAX_RESPONSE_BYTES: Final = 8 << 20  # to a visitor
 REQUEST_SECONDS: Final = 30.0
-VISITOR_SLOTS: Final = 4  # concurrent requests in geth, so that visitors cannot starve the network's own services
+VISITOR_SLOTS: Final = 4  # concurrent calls in geth, so that visitors cannot starve the network's own services
 MAX_WAITING: Final = 256  # requests from one address
 INVALID_REQUEST: Final = -32_600
 # Any page may call the chain, because a request has no authority besides the signatures in it.
@@ -31,6 +33,7 @@ class RpcHandler:
         self._header = settings.client_address_header
         self._calls = RateLimiter(settings.calls_per_minute)
         self._waiting = ConcurrencyLimiter(MAX_WAITING)
+        self._turns = WeakValueDictionary[str, asyncio.Lock]()  # an address takes only one slot
         self._slots = asyncio.Semaphore(VISITOR_SLOTS)
 
     def build_routes(self) -> list[web.RouteDef]:
@@ -46,15 +49,26 @@ class RpcHandler:
             return _build_error(HTTPStatus.SERVICE_UNAVAILABLE, "the node is busy or restarting")
 
     async def _forward(self, request: web.Request) -> bytes:
-        visitor = name_client(request, self._header) if self._header in request.headers else None
-        async with AsyncExitStack() as stack:
-            if visitor:
-                stack.enter_context(self._waiting.hold(visitor))
-            calls = filter_request(await read_within(REQUEST_SECONDS, request.read))
-            if visitor:
-                self._calls.take(visitor, len(calls) if isinstance(calls, list) else 1)
-                await stack.enter_async_context(self._slots)
-            return await self._geth.exchange(calls)
+        if self._header not in request.headers:
+            return await self._geth.exchange(filter_request(await read_within(REQUEST_SECONDS, request.read)))
+        with self._waiting.hold(visitor := name_client(request, self._header)):
+            body = await read_within(REQUEST_SECONDS, request.read)
+            async with self._turns.setdefault(visitor, asyncio.Lock()):
+                calls = filter_request(body)
+                if isinstance(calls, list):
+                    return b"[" + await self._run_calls(visitor, calls) + b"]"
+                return await self._run_calls(visitor, [calls])
+
+    async def _run_calls(self, visitor: str, calls: list[Request]) -> bytes:
+        """Run a visitor's calls one at a time, because geth limits neither the time nor the memory of a batch."""
+        self._calls.take(visitor, len(calls))
+        responses = []
+        for call in calls:
+            async with self._slots:
+                responses.append(await self._geth.exchange(call))
+            if sum(map(len, responses)) > MAX_RESPONSE_BYTES:
+                raise Invalid(Reason.OVERSIZE, "the response is too large: ask for fewer blocks or calls")
+        return b",".join(responses)
 
 
 async def _on_preflight(_request: web.Request) -> web.Response:

@@ -8,6 +8,7 @@ the next start, so the chain has no reorgs.
 
 import asyncio
 import secrets
+import shutil
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from typing import Final
@@ -25,19 +26,27 @@ from zarathustra.telemetry.log import get_logger
 
 JOURNAL_FILE: Final = "blocks.sqlite"
 DATABASE_FOLDER: Final = "geth"
+REBUILD_BYTES: Final = 256 << 20  # with less free space, a failure is blamed on the disk
 BEACON_ROOT: Final = format_data(bytes(32))  # there is no beacon chain
 
 
 class Producer:
     """The only block producer of a chain. Its methods raise Retry if geth or the disk fails."""
 
-    def __init__(self, rpc: GethRpc, journal: Journal) -> None:
+    def __init__(self, rpc: GethRpc, journal: Journal, max_outage_days: int) -> None:
         self.rpc = rpc
+        self._max_outage_days = max_outage_days
         self._journal = journal
 
     async def produce(self, now_s: int) -> None:
-        """Add a block with the pending transactions. Timestamps increase even if the clock goes back."""
+        """Add a block with the pending transactions. Timestamps increase even if the clock goes back.
+
+        Raises Invalid(BAD_SETTING) if the clock is implausibly far ahead, which would end every competition for good.
+        """
         head = await fetch_head(self.rpc)
+        if head.number and (days := (now_s - head.timestamp_s) // 86_400) > self._max_outage_days:
+            advice = "correct the clock, or raise MAX_OUTAGE_DAYS if it is right"
+            raise Invalid(Reason.BAD_SETTING, f"the clock is {days} days ahead of the latest block: {advice}")
         attributes = {
             "timestamp": format_quantity(max(now_s, head.timestamp_s + 1)),
             "prevRandao": format_data(secrets.token_bytes(32)),
@@ -89,19 +98,23 @@ async def open_producer(settings: Settings) -> AsyncIterator[Producer]:
         journal = stack.enter_context(closing(Journal(settings.data_dir / JOURNAL_FILE)))
         await geth.create_database(genesis := await _load_genesis(settings, geth, journal))
         try:
-            producer = await stack.enter_async_context(_recover(geth, journal, settings.chain_id))
+            producer = await stack.enter_async_context(_recover(geth, journal, settings))
         except Retry as error:
+            if shutil.disk_usage(settings.data_dir).free < REBUILD_BYTES:
+                raise Retry(Reason.STORE_FULL, "geth cannot start, and the disk is almost full") from error
+            if error.reason is not Reason.RPC_ERROR:  # geth was killed, which says nothing about its database
+                raise
             get_logger().warning("Rebuilding geth's database from the journal", error=str(error))
             geth.delete_database()
             await geth.create_database(genesis)
-            producer = await stack.enter_async_context(_recover(geth, journal, settings.chain_id))
+            producer = await stack.enter_async_context(_recover(geth, journal, settings))
         yield producer
 
 
 @asynccontextmanager
-async def _recover(geth: Geth, journal: Journal, chain_id: int) -> AsyncIterator[Producer]:
-    async with geth.run(chain_id) as rpc:
-        producer = Producer(rpc, journal)
+async def _recover(geth: Geth, journal: Journal, settings: Settings) -> AsyncIterator[Producer]:
+    async with geth.run(settings.chain_id) as rpc:
+        producer = Producer(rpc, journal, settings.max_outage_days)
         await producer.replay()
         yield producer
 

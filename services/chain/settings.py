@@ -15,6 +15,9 @@ class Settings:
         "accounts that a new chain gives all of its play money to; ignored after the first start", default=()
     )
     block_seconds: int = setting("interval between blocks", default=4)
+    max_outage_days: int = setting(
+        "a longer gap after the latest block is taken for a wrong clock, and stops the chain", default=30
+    )
     geth: str = setting("name or path of the geth program", default="geth")
     http_listen: str = setting("address for JSON-RPC, health and `/metrics`", default="127.0.0.1:8545")
     client_address_header: str = setting(

@@ -35,6 +35,7 @@ def test_server_address_is_normalized(text: str, url: str) -> None:
     ("text", "advice"),
     [
         *((name, f"pass http://{name}") for name in ("10.0.0.5", "lab", "lab.local", "ml.example.org:8443")),
+        ("https://10.0.0.5", "pass http://10.0.0.5"),
         *((name, "containers cannot reach") for name in ("http://localhost", "http://127.0.0.1", "http://portal")),
         *((name, "expected a domain") for name in ("http://lab/ml", "http://lab:70000", "..")),
     ],

@@ -60,7 +60,8 @@ class Crowd:
             async with tab.expect_download() as started:
                 await tab.get_by_text("Download the backup", exact=True).click()
             self._note(0, parse_secret((await (await started.value).path()).read_text()))
-            assert not (problems := await list_errors(tab) + await list_violations(tab)), problems
+            errors = [text for text in await list_errors(tab) if "Opener-Policy" not in text]  # ignored without TLS
+            assert not (problems := errors + await list_violations(tab)), problems
 
     def _note(self, number: int, key: EcdsaSecretKey) -> None:
         entry = {f"0x{compute_address(key).hex()}": {"noise": LEVELS[number], "wallet": _get_wallet(number)}}

@@ -145,7 +145,7 @@ class OneServer:
         sys.stdout.write(f"{role}$ {command}\n")
         if found := COMPOSE.fullmatch(command):
             return self.server.compose([], shlex.split(found[3]), home / found[1])
-        printed = type_command(command.removeprefix("sudo "), home)
+        printed = type_command(command.replace("sudo ", ""), home)
         if missing := find_missing(shown, printed):
             (home / "not-printed").write_text("\n".join(missing))
         return printed

@@ -39,7 +39,8 @@ def parse_server_url(text: str) -> URL:
     scheme, host, port = found.groups()
     if is_loopback(host) or host in SERVICE_NAMES or host.startswith("0."):
         raise click.BadParameter(f"containers cannot reach the server as {host}: use its address in your network")
-    if scheme != "http" and (port or (not scheme and _NOT_IN_PUBLIC_DNS.fullmatch(host))):
+    has_own_ca = scheme == "https" and host.endswith(".internal")  # Caddy signs these itself
+    if scheme != "http" and (port or (_NOT_IN_PUBLIC_DNS.fullmatch(host) and not has_own_ca)):
         plain = f"http://{host}{f':{port}' if port else ''}"
         raise click.BadParameter(
             f"a TLS certificate needs a public domain name and port 443. Without TLS, pass {plain}"

@@ -44,10 +44,10 @@ PRESET: Final = {
     "release_delay_s": 60,  # every block is final
     "release_time_s": 14 * DAY_S,
     "claim_time_s": 4 * DAY_S,
-    "turn_time_s": 4 * DAY_S,
+    "turn_time_s": 14 * DAY_S,  # it begins by itself, even if the server is off for the holidays
 }
 FIXED: Final = frozenset({"min_operators", "stake_token"})
-RELAYER_SETTINGS: Final = {"MAX_BONDS": "ETH=1000000", "MAX_STORED_BYTES": str(32 << 30)}
+RELAYER_SETTINGS: Final = {"MAX_BONDS": "ETH=1000000", "DAILY_GAS_BUDGET": "2 ETH", "MAX_STORED_BYTES": str(32 << 30)}
 PORTAL_SETTINGS: Final = {"REQUESTS_PER_MINUTE": "6000"}  # a class can share one IP address
 
 
@@ -102,6 +102,7 @@ class PrivateFolder(WebsiteFolder):
         self._write(".env", format_variables(self._list_compose_variables(url, image)))
         hours = compute_scoring_hours(parse_parameters(parameters))
         self._write_settings(
+            chain={},
             portal=PORTAL_SETTINGS,
             relayer={**RELAYER_SETTINGS, "SCORING_HOURS": hours},
             operator=self._list_operator_settings(),

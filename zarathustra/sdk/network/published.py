@@ -45,7 +45,7 @@ async def fetch_network_file(website: str, *, is_private: bool = False) -> Netwo
 def validate_privacy(file: NetworkFile, *, is_private: bool) -> None:
     """Raise Invalid(BAD_SETTING) unless the user and the file agree on whether the network is private."""
     if file.is_private and not is_private:
-        risk = "this is a private network, which can send your requests to addresses on your intranet"
+        risk = "this is a private network, which can send your requests to your intranet and to this machine"
         raise Invalid(Reason.BAD_SETTING, f"{risk}. If you trust its server, {ADD_PRIVATE}")
     if is_private and not file.is_private:
         raise Invalid(Reason.BAD_SETTING, "this is not a private network: leave out --private, or private=True")

@@ -108,9 +108,10 @@ export class UploadForm {
 
   async #enter(fields, status) {
     if (containsSecret(fields.note)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
-    const payee = fields.payee && this.#parsePayee(fields.payee.trim(), status);
+    const named = fields.payee && this.#parsePayee(fields.payee.trim(), status);
     const files = await this.#convert(fields.predictions, status);
     const { key, address } = findOrCreateAccount();
+    const payee = named === "" ? address : named; // the field is optional on a private network, and absent in a class
     if (!this.address) this.onNewAccount();
     const { releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());

@@ -52,7 +52,6 @@ class Crowd:
             await tab.goto(f"{self._url}/projects/{PROJECT}/enter")
             assert await tab.evaluate("isSecureContext") == self._url.startswith("https:")
             await tab.evaluate(DROP, _predict(0).to_csv(index=False))
-            await tab.fill("#upload [name=payee]", _get_wallet(0))
             await tab.get_by_role("button", name="Submit predictions").click()
             await tab.locator("#upload-text.callout").wait_for(timeout=PATIENCE_MS)
             await tab.screenshot(path=self._folder / "entered.png", full_page=True)
@@ -64,7 +63,8 @@ class Crowd:
             assert not (problems := errors + await list_violations(tab)), problems
 
     def _note(self, number: int, key: EcdsaSecretKey) -> None:
-        entry = {f"0x{compute_address(key).hex()}": {"noise": LEVELS[number], "wallet": _get_wallet(number)}}
+        account = f"0x{compute_address(key).hex()}"
+        entry = {account: {"noise": LEVELS[number], "wallet": _get_wallet(number) if number else account}}
         self._file.write_text(json.dumps(self.accepted | entry))
 
 

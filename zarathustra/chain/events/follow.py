@@ -12,14 +12,17 @@ published again.
 
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
+from collections.abc import Set as AbstractSet
 from contextlib import aclosing
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Final, Protocol
 
 from zarathustra.chain.events.scan import ScannedSpan, Survey
 from zarathustra.chain.nodes.rpc import MAX_BATCH
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.events import ChainEvent
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import (
     RECENT_BLOCKS,
@@ -114,6 +117,7 @@ class ChainFollower:
         view = await self._fetch_tracked_blocks(goal)
         if not (is_idle and await self._skip_empty_blocks(view, goal)):
             await self._retract_orphans(self._get_tracked_blocks(), goal)
+            await self._recheck_skipped_blocks(self._get_tracked_blocks(), goal)
         await self._rewind_for_new_markets()
         steps = await self._backfill(goal)
         is_done = await self._process_unfinalized(goal, MAX_STEPS - steps)
@@ -163,13 +167,25 @@ class ChainFollower:
             if error.reason is not Reason.RPC_ERROR:
                 raise
             return False  # some providers allow only very short ranges
-        if new := survey.active - {block.header.number for block in view.blocks if block.events}:
+        if await self._rewind_to_new_events(view, survey.active) or survey.tip != view.tip:
+            return False
+        self._set_tracked_blocks(skip(view, survey.target))
+        return True
+
+    async def _recheck_skipped_blocks(self, view: View, goal: Goal) -> None:
+        """Query the skipped blocks that have become final once more, because this pass stops tracking them."""
+        final = [one.header.number for one in view.blocks if goal.final and one.header.number <= goal.final.number]
+        if gaps := [(before, after) for before, after in pairwise(final) if after > before + 1]:
+            spans = self._source.scan_final(BlockNumber(gaps[0][0] + 1), gaps[-1][1])
+            records = [timed.record async for span in spans for timed in span.records]
+            await self._rewind_to_new_events(view, {one.block_number for one in records if isinstance(one, ChainEvent)})
+
+    async def _rewind_to_new_events(self, view: View, active: AbstractSet[BlockNumber]) -> bool:
+        """Go back before the first `active` block whose events are unpublished. Return False if there is none."""
+        if new := active - {block.header.number for block in view.blocks if block.events}:
             earlier = [block.header for block in view.blocks if block.header.number < min(new)]
             await self._apply_transition(retreat(view, earlier[-1]))
-        elif survey.tip == view.tip:
-            self._set_tracked_blocks(skip(view, survey.target))
-            return True
-        return False
+        return bool(new)
 
     async def _retract_orphans(self, view: View, goal: Goal) -> None:
         """Retract the events of blocks that a reorg removed since the last check.

@@ -342,3 +342,17 @@ async def test_event_that_was_omitted_from_a_skipped_block_is_found_at_the_next_
     chain.mine()
     await follower.catch_up(is_idle=True)
     assert list_projects(sink) == [1, 2]
+
+
+@pytest.mark.parametrize("blocks", [1, 20], ids=["block by block", "after an outage"])
+async def test_skipped_blocks_are_read_again_before_they_are_forgotten(blocks: int) -> None:
+    chain, sink, follower = await follow(1)
+    for projects in ([], [2], []):
+        chain.mine(projects)
+    chain.unindexed = {3}
+    await follower.catch_up(is_idle=True)
+    while len(chain.blocks) < 20:
+        for _ in range(blocks):
+            chain.mine([3])
+        await make_follower(chain, sink).catch_up()
+    assert sink.list_live() == [event for block in chain.blocks for event in block.events]

@@ -27,6 +27,10 @@ MAX_WAIT_SECONDS: Final = 600  # of the chain's time; balances, gas prices and t
 DEADLINE_DIVISOR: Final = 8  # a wait takes at most this fraction of the time to a deadline
 CLOSED_SECONDS: Final = 3_600  # between reads of a closed competition, which only a dispute can change
 QUEUED: Final = "SELECT 1 FROM entries WHERE state = 'queued' UNION ALL SELECT 1 FROM choices WHERE state = 'queued'"
+RETRIES: Final = (
+    "SELECT 1 FROM models WHERE project IN running AND retry_at BETWEEN ?1 AND ?2"
+    " UNION ALL SELECT 1 FROM withdrawals WHERE retry_at BETWEEN ?1 AND ?2 LIMIT 1"
+)
 
 
 def compute_next_read(snapshot: Snapshot) -> int:
@@ -118,6 +122,8 @@ class Rounds:
         before, head = self._latest, await self._chain.fetch_head()
         self._latest = head
         if head.timestamp_s >= self.current.until_time or head.number >= self.current.until_block:
+            self.clock.request_head()
+        if before and self.clock.is_idle and self._database.read_row(RETRIES, before.timestamp_s + 1, head.timestamp_s):
             self.clock.request_head()
         if before and head != before and head.number <= before.number and head.timestamp_s >= before.timestamp_s:
             self._start_round()  # a reorg without a higher block, which the clock takes for a lagging node

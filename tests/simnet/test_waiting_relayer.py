@@ -165,3 +165,16 @@ async def test_entrant_gets_a_current_offer_while_the_portal_gets_a_cached_one(w
     await world.chain.fund(world.site.address, 0)
     assert (await replace(world.site.client, accepts_stale=True).fetch_offer(PROJECT)).registers
     assert not (await world.site.client.fetch_offer(PROJECT)).registers
+
+
+@in_world
+async def test_postponed_model_is_tried_when_its_time_comes(world: World) -> None:
+    await world.entrants.submit(0, 1_000)
+    await world.wait(REACTION_SECONDS)
+    retry_at = world.contest.release_at + DAY + 2 * AWAKE_SECONDS + MINUTE
+    world.site.relayer.context.database.write("UPDATE models SET retry_at = ?", retry_at)
+    await world.release()
+    await world.become_idle()
+    assert not (await world.contest.fetch()).claims
+    await world.wait(MINUTE + 2 * REACTION_SECONDS)
+    assert (await world.contest.fetch()).claims

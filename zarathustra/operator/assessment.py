@@ -225,7 +225,15 @@ class Assessor:
                 formats=OPT_IN_FORMATS,
             )
             async with turn:
-                return await self._call_evaluator(request)
+                result = await self._call_evaluator(request)
+                self._resize_turns()  # a backlog that already waits must use new replicas too
+                return result
+
+    def _resize_turns(self) -> FairSemaphore:
+        """Fit the current priority's semaphore to the evaluator's last reported capacity, and return it."""
+        turns = self._turns[get_priority()]
+        turns.size = 1 if get_priority() is Priority.LOW else self._count_workers()
+        return turns
 
     @asynccontextmanager
     async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
@@ -234,9 +242,7 @@ class Assessor:
         Urgent evaluations get their memory first, so that they can load their files while they wait. The others wait
         for the evaluator first, so that their files do not fill the memory in the meantime.
         """
-        priority = get_priority()
-        turns = self._turns[priority]
-        turns.size = 1 if priority is Priority.LOW else self._count_workers()
+        priority, turns = get_priority(), self._resize_turns()
         turn, memory = turns.take(1, project_id), self._memory.take(size, project_id)
         if priority < Priority.EARLY:
             async with memory:

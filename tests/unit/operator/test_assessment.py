@@ -388,3 +388,19 @@ async def test_report_contains_the_task_input_and_scores(scene: Scene) -> None:
     assert report["taskId"] == "0x" + task.task_id.hex()
     assert report["inputHash"] == "0x" + input_hash(task.input_root, SEED).hex()
     assert report["gainLowerBound"] == assessment.scores.gain_lower_bound
+
+
+async def test_waiting_backlog_uses_capacity_that_the_evaluator_reports_later(scene: Scene) -> None:
+    workers = 1
+    scene.assessor = Assessor(scene.artefacts, scene.evaluator.evaluate, count_workers=lambda: workers)
+    gate = scene.evaluator.gate = asyncio.Event()
+    task = await scene.open()
+    assessing = [asyncio.create_task(scene.assess(task)) for _ in range(5)]
+    await let_others_run()
+    workers = 3
+    gate.set()
+    gate.clear()
+    await let_others_run()
+    assert len(scene.evaluator.waiting) == 3
+    gate.set()
+    await asyncio.gather(*assessing)

@@ -3,26 +3,39 @@
 An operator's performer and validator share one evaluator with one worker. Three projects queue tasks of 15 minutes
 each, and then a task of one second arrives. Time is simulated, so the machine does not matter. The comparison is first
 come, first served, as if all tasks belonged to one project.
+
+With `--replicas`, it measures in real time how fast one and four evaluator processes drain a backlog. Their workers
+mostly wait, and the client sends all its requests to the first.
 """
 
 import asyncio
+import sys
+import time
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
+from devnet.parts.ports import find_free_port
+from devnet.running.processes import ProcessSpec, Supervisor, python_service
 from services.evaluator.evaluation_queue import EvaluationQueue
 from services.evaluator.settings import Settings
 from tests.kit.chain.fake import FakeChain, open_task
+from tests.kit.scoring.artefacts import square_parameters
 from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator, make_model
 from tests.kit.signing.operators import make_keys, seal_operators
 from tests.kit.simulated_time import simulate
+from zarathustra.core.outcomes import Code
 from zarathustra.core.types import ProjectId, Seed
 from zarathustra.operator.assessment import Assessor
+from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.store.memory import MemoryStore
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, decode_result, encode_request_pieces
 
 PROJECTS: Final = 3
 TASKS: Final = 60
+READY_SECONDS: Final = 300.0
 LONG_S: Final = 900.0
 SHORT_MODEL: Final = make_model(900_000)
 SEED: Final = Seed(bytes(32))
@@ -73,7 +86,33 @@ async def _send(pieces: Sequence[bytes]) -> AsyncIterator[bytes]:
         yield piece
 
 
-def main() -> None:
+async def measure_drain(replicas: int, logs: Path) -> float:
+    """Return the seconds in which this many evaluator replicas finish a backlog of TASKS baselines."""
+    files, chain = MemoryStore(), FakeChain(seal_operators(make_keys(0)))
+    artefacts = Artefacts(champion=square_parameters(), challenger=square_parameters())
+    tasks = [await open_task(chain, files, artefacts, number=number) for number in range(TASKS)]
+    listens = {f"evaluator-{number}": f"127.0.0.1:{find_free_port()}" for number in range(replicas)}
+    async with Supervisor(logs) as supervisor, EvaluatorClient(f"tcp:{listens['evaluator-0']}") as client:
+        command, peers = python_service("benchmarks.waiting_evaluator"), ",".join(listens.values())
+        for name, listen in listens.items():
+            settings = {"HTTP_LISTEN": listen, "PEERS": peers}
+            supervisor.start(ProcessSpec(name, command, settings, f"http://{listen}/readyz"))
+        await supervisor.wait_until_ready(list(listens), timeout_s=READY_SECONDS)
+        assessor = Assessor(ArtefactStore(files), client.evaluate, count_workers=lambda: client.workers)
+        started = time.monotonic()
+        results = await asyncio.gather(*(assessor.assess(one, SEED, gives_up_on_challenger=False) for one in tasks))
+        if any(one.scores.code is not Code.VALID for one in results):
+            raise RuntimeError("an evaluation failed")
+        return time.monotonic() - started
+
+
+def compare_replicas() -> None:
+    with TemporaryDirectory() as folder:
+        four, one = (asyncio.run(measure_drain(replicas, Path(folder))) for replicas in (4, 1))
+    print(f"{TASKS} tasks: one replica {one:.0f} s, four {four:.0f} s: {one / four:.2f} × as fast")
+
+
+def compare_orders() -> None:
     in_turns, by_arrival = (simulate(measure(projects)) / 60 for projects in (PROJECTS, 1))
     print(
         f"a short task behind {TASKS} long ones of {PROJECTS} projects: {in_turns:.0f} minutes, "
@@ -82,4 +121,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    (compare_replicas if "--replicas" in sys.argv else compare_orders)()

@@ -1,15 +1,13 @@
 """Sends bursts of tasks through three sites on real Kafka, and measures them until all are settled.
 
     python -m benchmarks.settlement 100 1000 --restart-broker
-    python -m benchmarks.settlement 60 --sites 1 --replicas 1 4
 
 Each task is a new project's baseline, a tiny network. Services have their default settings, and blocks take twelve
-seconds. The sites share one evaluator. With `--replicas`, its workers wait for four seconds in each task.
+seconds. The sites share one evaluator. Calls after the last verdict, which check for reorgs, are not counted.
 """
 
 import argparse
 import asyncio
-import json
 import math
 import os
 import time
@@ -17,7 +15,6 @@ from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
-from datetime import datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -29,8 +26,6 @@ from rich.console import Console
 
 from benchmarks.operator_site import BLOCK_SECONDS, MIB, measure_memory, restore_defaults
 from devnet.network import READY_SECONDS, Devnet, SpecBuilder, run_devnet
-from devnet.parts.ports import find_free_port
-from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
 from tests.kit.chain.market import make_params
 from tests.kit.scoring.artefacts import SQUARE, evaluator, square_parameters
@@ -47,6 +42,7 @@ from zarathustra.store.memory import MemoryStore
 from zarathustra.store.writer import Writer
 from zarathustra.telemetry.log import configure_logging
 
+SITES: Final = 3
 ATTEMPT_BLOCKS: Final = 100
 CREATION_GAS: Final = 600_000
 
@@ -128,7 +124,7 @@ class Bench:
         print(f"{'for each site':14}{'RPC calls/task':>16}{'CPU ms/task':>13}{'peak MiB':>10}")
         for service in [*sorted({name.partition("-")[0] for name in memory}), ""]:
             made, spent, held = (
-                sum(value for name, value in table.items() if name.startswith(service)) / len(self.devnet.sites)
+                sum(value for name, value in table.items() if name.startswith(service)) / SITES
                 for table in (calls, cpu, memory)
             )
             methods = dict(self.calls[service].most_common(4)) or ""
@@ -153,8 +149,8 @@ async def measure(options: argparse.Namespace, directory: Path) -> None:
         run_devnet(
             directory,
             Progress(Console(stderr=True)),
-            operator_count=options.sites,
-            site_count=options.sites,
+            operator_count=SITES,
+            site_count=SITES,
             block_time_s=BLOCK_SECONDS,
             choose_specs=lambda _: (),
         ) as devnet,
@@ -165,38 +161,11 @@ async def measure(options: argparse.Namespace, directory: Path) -> None:
         roles = (build.performer, build.validator, build.aggregator)
         for spec in [*map(build.gateway, devnet.sites), *(role(keys) for role in roles for keys in devnet.operators)]:
             devnet.supervisor.start(restore_defaults(spec, f"{url}/{spec.name.partition('-')[0]}"))
-        for replicas in options.replicas:
-            async with run_evaluators(devnet, build_evaluators(build, replicas)):
-                for number, count in enumerate(options.counts):
-                    await bench.run_burst(count, restarts_broker=options.restart_broker and not number)
-
-
-def build_evaluators(build: SpecBuilder, replicas: int | None) -> list[ProcessSpec]:
-    """Return the real evaluator, or replicas of the waiting one. Clients send all requests to the first."""
-    real = build.service("evaluator", "services.evaluator")
-    if replicas is None:
-        return [real]
-    listens = [real.ready_url.split("/")[2], *(f"127.0.0.1:{find_free_port()}" for _ in range(1, replicas))]
-    module, peers = "benchmarks.waiting_evaluator", ",".join(listens)
-    return [
-        build.service(f"evaluator-{number}-of-{replicas}", module, HTTP_LISTEN=listen, PEERS=peers)
-        for number, listen in enumerate(listens, 1)
-    ]
-
-
-@asynccontextmanager
-async def run_evaluators(devnet: Devnet, specs: Sequence[ProcessSpec]) -> AsyncIterator[None]:
-    """Run evaluators, and afterwards print how fast they drained the backlog, without the waits for blocks."""
-    supervisor = devnet.supervisor
-    logs = [supervisor.start(spec).log_file for spec in specs]
-    await supervisor.wait_until_ready([one.spec.name for one in supervisor.processes], timeout_s=READY_SECONDS)
-    yield
-    lines = [json.loads(line) for log in logs for line in log.read_text().splitlines() if '"Evaluated"' in line]
-    ends = [datetime.fromisoformat(line["timestamp"]).timestamp() for line in lines]
-    seconds = max(ends) - min(end - line["seconds"] for end, line in zip(ends, lines, strict=True))
-    print(f"evaluator replicas: {len(specs)}, with {len(lines)} evaluations within {seconds:.0f} s", flush=True)
-    for spec in specs:
-        await supervisor.remove(spec.name)
+        devnet.supervisor.start(build.service("evaluator", "services.evaluator"))
+        names = [one.spec.name for one in devnet.supervisor.processes]
+        await devnet.supervisor.wait_until_ready(names, timeout_s=READY_SECONDS)
+        for number, count in enumerate(options.counts):
+            await bench.run_burst(count, restarts_broker=options.restart_broker and not number)
 
 
 async def store_project(devnet: Devnet) -> ProjectParams:
@@ -235,8 +204,6 @@ def percentile(values: Sequence[float], percent: float) -> float:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("counts", type=int, nargs="*", default=[100, 1_000], help="the number of tasks in each burst")
-    parser.add_argument("--sites", type=int, default=3)
-    parser.add_argument("--replicas", type=int, nargs="+", default=[None], help="numbers of waiting evaluators")
     parser.add_argument("--restart-broker", action="store_true", help="kill and restart a broker in the first burst")
     configure_logging("benchmark", level="WARNING")
     with TemporaryDirectory(prefix="settlement-") as folder:

@@ -426,6 +426,11 @@ class Reason(Enum):
         "operator takes no part",
         "The operator is not registered, jailed, leaving, or not in the newest sealed set; see the message.",
     )
+    NOT_EARNING = _service(
+        "not_earning",
+        "operator loses fees or stake",
+        "A service of the operator does not work, its votes do not count, or it was slashed; see the message.",
+    )
     WRONG_CLOCK = _service(
         "wrong_clock", "machine's clock is wrong", "The chain's newest block is from this machine's future."
     )

@@ -224,7 +224,11 @@ def test_doctor_reports_only_the_missing_services_of_a_sealed_operator(
 
     keys.voting_file.unlink()
     save_bls_keystore(keys.voting_file, OPERATOR_KEYS[1].bls, "correct horse", cost=KeystoreCost.DEVELOPMENT)
+    shell.on_chain(lambda market: market.rpc.call("anvil_setBalance", f"0x{keys.operator_id.hex()}", hex(10**9)))
+    monkeypatch.setenv("SERVICE_URLS", f"http://{NOWHERE}")
     findings = {one["check"]: one for one in shell.run("doctor", "keys", status=FAILED)}
+    assert "the signing account can pay for 0 of" in findings["gas"]["message"]
+    assert "does not respond" in findings["services"]["message"]
     assert findings["sealed set"]["reason"] == "bad_key"
 
 

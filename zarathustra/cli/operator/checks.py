@@ -1,6 +1,6 @@
 """The health checks of `operator doctor`. Each returns a short status, or raises an error that names the problem.
 
-The Kafka client is an optional dependency, so only the checks that use it import it.
+The Kafka and Prometheus clients are optional dependencies, so only the checks that use them import them.
 """
 
 import asyncio
@@ -14,18 +14,22 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.gas_budget import LOW_TASKS, MIN_TASKS, fetch_gas_prices
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.gas_costs import CERTIFICATE, KEEPER_CALL, format_gas_price
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import CPU, ENGINES
 from zarathustra.formats.engines import find_engine
 from zarathustra.gateways.directory import Peer
 from zarathustra.operator.evaluator_client import EvaluatorClient
+from zarathustra.operator.status.votes import LOOKBACK_BLOCKS, count_missed, fetch_counted_votes, is_losing_votes
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.gateway import RAISE_LIMIT, fetch_gateway_url, probe_gateway
@@ -39,6 +43,8 @@ MAX_HEAD_SECONDS: Final = 300  # same as the services' MAX_HEAD_SECONDS
 MAX_AHEAD_SECONDS: Final = 120  # deadlines count blocks; only logins and TLS certificates need the clock
 MIN_FREE_BYTES: Final = 1 << 30  # room for years of votes, and the aggregator's table
 ANSWER_SECONDS: Final = 10.0
+GAS_PER_TASK: Final = {"signing": CERTIFICATE, "keeper": KEEPER_CALL}  # in the order of `KeyFolder.gas_accounts`
+RECENTLY: Final = f"in the last {LOOKBACK_BLOCKS:,} blocks"
 PRIVATE: Final = "not checked, because PEER_NETWORKS is set"
 
 
@@ -55,6 +61,7 @@ class Setup:
     ipfs_api_url: str = ""
     has_gateway: bool = False
     has_private_peers: bool = False  # as on a test network; this command connects only to public addresses
+    service_urls: tuple[str, ...] = ()
 
     @property
     def store_url(self) -> str:
@@ -88,7 +95,7 @@ async def check_nodes(setup: Setup) -> str:
         age = int(time.time()) - head.timestamp_s
         if age > MAX_HEAD_SECONDS:
             raise Retry(Reason.STALE_HEAD, "the newest block is old", block=head.number, seconds=age)
-        heads.append(str(head.number))
+        heads.append(f"{head.number} ({max(0, age)} s old)")
     return f"chain {setup.network.record.chain_id}, at block {', '.join(heads)}"
 
 
@@ -137,13 +144,52 @@ async def check_seat(setup: Setup) -> str:
     return f"version {standing.set_version}, slot {seat.slot}"
 
 
+async def check_slashes(setup: Setup) -> str:
+    standing, search = await setup.fetch_standing(), EventSearch(setup.reader.rpc, setup.reader.deployment)
+    if await search.is_slashed(standing.operator, standing.block - LOOKBACK_BLOCKS):
+        raise Invalid(Reason.NOT_EARNING, f"the operator was slashed {RECENTLY}")
+    return f"none {RECENTLY}"
+
+
+async def check_votes(setup: Setup) -> str:
+    reader, head = setup.reader, await setup.reader.tasks.fetch_block_number()
+    search = EventSearch(reader.rpc, reader.deployment)
+    votes = await fetch_counted_votes(reader.tasks, search, setup.keys.operator_id, head - LOOKBACK_BLOCKS, head)
+    if is_losing_votes(votes):
+        raise Invalid(Reason.NOT_EARNING, f"the last {count_missed(votes)} tasks settled without your vote")
+    return f"{sum(votes)} of the last {len(votes)} counted" if votes else f"no task of yours settled {RECENTLY}"
+
+
+async def check_backlog(setup: Setup) -> str:
+    """Describe the open tasks. An old one is no failure, because anyone can open a task that operators decline."""
+    reader = setup.reader.tasks
+    if not (tasks := await reader.fetch_open_tasks()):
+        return "no open task"
+    waited = await reader.fetch_block_number() - (await reader.fetch_task(tasks[0])).seed_block
+    return f"{len(tasks)} open; the oldest task has waited {max(0, waited)} blocks"
+
+
 async def check_gas(setup: Setup) -> str:
-    accounts = setup.keys.gas_accounts
-    balances = [await setup.reader.market.fetch_balance(account) for account in accounts]
-    for account, balance in zip(accounts, balances, strict=True):
-        if balance == 0:
-            raise Invalid(Reason.LOW_BALANCE, "the account cannot pay gas", account=format_address(account))
-    return ", ".join(map(format_ether, balances))
+    prices, texts = await fetch_gas_prices(setup.reader.rpc), []
+    price = format_gas_price(prices.price)
+    for account, (role, use) in zip(setup.keys.gas_accounts, GAS_PER_TASK.items(), strict=False):
+        balance = await setup.reader.market.fetch_balance(account)
+        if (tasks := prices.count_affordable(balance, use)) < MIN_TASKS:
+            why = f"at {price}, the {role} account can pay for {tasks} of a competition's {MIN_TASKS} tasks"
+            raise Invalid(Reason.LOW_BALANCE, why, account=format_address(account), balance=format_ether(balance))
+        texts.append(f"{role} {tasks:,} tasks{' (low)' if tasks < LOW_TASKS else ''}")
+    return f"{', '.join(texts)}, at {price}"
+
+
+async def check_services(setup: Setup) -> str:
+    if not setup.service_urls:
+        return "not checked, because SERVICE_URLS is not set"
+    from zarathustra.cli.operator.service_metrics import fetch_metrics
+
+    scrapes = zip(setup.service_urls, await asyncio.gather(*map(fetch_metrics, setup.service_urls)), strict=True)
+    if problems := [f"{url} {problem}" for url, metrics in scrapes for problem in metrics.list_problems()]:
+        raise Retry(Reason.NOT_EARNING, "; ".join(problems))
+    return f"{len(setup.service_urls)} ready"
 
 
 async def check_kafka(setup: Setup) -> str:
@@ -278,4 +324,8 @@ CHECKS: Final = (
     ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
+    Check("services", check_services, "Start what is missing. `zarathustra reason CODE` explains a code in brackets."),
+    Check("slashes", check_slashes, "See docs/guides/runbooks.md#slashed."),
+    Check("votes", check_votes, "Fix the other problems first. This check passes after your next vote that counts."),
+    Check("backlog", check_backlog, "Use an RPC node that keeps recent logs."),
 )

@@ -25,6 +25,7 @@ class DoctorSettings(BusSettings):
     formats: tuple[str, ...] = setting("as for the performer", default=())
     ipfs_api_url: str = setting("the operator's own store, if the network file names none", default="")
     gateway_url: str = setting("as for the performer; unset on a shared cluster", default="")
+    service_urls: tuple[str, ...] = setting("private ports of the services to check, besides the gateway", default=())
     peer_networks: tuple[str, ...] = setting("as for the gateway", default=())
 
 
@@ -59,7 +60,8 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
 
     The Kafka brokers and credentials come from the KAFKA_… variables in docs/reference/settings.md, and the enabled
     formats from FORMATS. Without a network file, the command reads ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL like
-    the services do, and NETWORK_ENGINES for the engines that the evaluator must support.
+    the services do, and NETWORK_ENGINES for the engines that the evaluator must support. SERVICE_URLS lists the running
+    services, each as http://host:port, to ask why they are not ready.
     """
     settings = load_settings(DoctorSettings, os.environ)
 
@@ -76,6 +78,7 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
                 settings.ipfs_api_url,
                 has_gateway=bool(settings.gateway_url),
                 has_private_peers=bool(settings.peer_networks),
+                service_urls=tuple(dict.fromkeys(filter(None, (*settings.service_urls, settings.gateway_url)))),
             )
             return [await _run_check(check, setup) for check in CHECKS if check.name not in skip]
 

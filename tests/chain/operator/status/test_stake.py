@@ -8,10 +8,13 @@ from tests.kit.chain.market import FEE, OPERATOR_KEYS, STAKE, TestMarket, Verdic
 from tests.kit.metrics import count
 from tests.kit.waiting import until, within
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.gas_budget import fetch_gas_prices
+from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.status.gas import watch_gas
 from zarathustra.operator.status.stake import watch_stake
-from zarathustra.operator.wiring import OperatorChain
+from zarathustra.operator.wiring import HeadAge, OperatorChain
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.telemetry.metrics import Metrics
 
@@ -49,6 +52,7 @@ async def test_stake_metric_follows_a_stake_increase(market: TestMarket) -> None
         await until(lambda: get_stake(metrics) == STAKE)
         await until(lambda: metrics.registry.get_sample_value("eigen_slashing_status", {"avs": "zarathustra"}) == 0)
         await double_stake(market, metrics)
+        assert count(metrics, "in_operator_set", status="ACTIVE") == 1
 
 
 async def test_claimed_fees_are_counted_once_and_a_signed_task_keeps_the_full_score(market: TestMarket) -> None:
@@ -64,3 +68,21 @@ async def test_claimed_fees_are_counted_once_and_a_signed_task_keeps_the_full_sc
         await double_stake(market, metrics)  # a second poll
     fees = count(metrics, "eigen_fees_earned_total", avs_name="zarathustra", token=format_address(ZERO_ADDRESS))
     assert (fees, count(metrics, "eigen_performance_score", avs_name="zarathustra")) == (earned, 100)
+
+
+async def test_gas_metric_counts_the_tasks_whose_maximum_fee_is_covered(market: TestMarket) -> None:
+    prices, account, runtime = await fetch_gas_prices(market.rpc), format_address(OPERATOR), Runtime("aggregator")
+    await market.rpc.call("anvil_setBalance", account, hex(1_000 * (prices.fees.max_fee + 4 * prices.price) - 1))
+    clock = BlockClock(market.tasks.fetch_block_number, poll_seconds=1)
+    chain = OperatorChain(market.rpc, market.tasks, clock, market.deployment, market.domain)
+    watching = asyncio.create_task(watch_gas(chain, runtime, "signing", OPERATOR, GasUse(1_000)))
+    await until(lambda: count(runtime.metrics, "affordable_tasks", role="signing", account=account) == 4)
+    runtime.stop.set()
+    await within(watching)
+
+
+async def test_head_age_is_measured_from_the_block_timestamp(market: TestMarket) -> None:
+    mined_at = await market.tasks.fetch_head_time()
+    runtime = Runtime("validator", now_ms=lambda: 1_000 * (mined_at + 1_200))
+    await HeadAge(market.rpc, runtime).fetch_block_number()
+    assert count(runtime.metrics, "head_age_seconds") == 1_200

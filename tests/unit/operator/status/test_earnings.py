@@ -18,7 +18,8 @@ from zarathustra.chain.stored import OperatorRecord, OperatorStatus
 from zarathustra.core.events import Credited, FeesClaimed, TaskSubmitted
 from zarathustra.core.types import ZERO_ADDRESS, Address, Attempt, BlockNumber, OperatorId, SetVersion, Slot, Wei
 from zarathustra.operator.chain_state.head import BlockClock
-from zarathustra.operator.status.earnings import LOOKBACK_BLOCKS, SCORED_TASKS, Earnings
+from zarathustra.operator.status.earnings import Earnings
+from zarathustra.operator.status.votes import LOOKBACK_BLOCKS, SCORED_TASKS, is_losing_votes
 from zarathustra.operator.wiring import OperatorChain
 from zarathustra.telemetry.metrics import Metrics
 
@@ -135,3 +136,19 @@ async def test_later_reads_score_new_tasks_and_keep_only_the_last_hundred() -> N
         scene.settle(NOW + 2, OUR_VOTE)
     await scene.read(NOW + 2)
     assert scene.score == 100
+
+
+async def test_missed_tasks_count_from_the_last_vote_that_counted() -> None:
+    scene = Scene()
+    for bitmap in (OTHERS_VOTE, OUR_VOTE, OTHERS_VOTE, OTHERS_VOTE):
+        scene.settle(NOW, bitmap)
+    await scene.read(NOW)
+    assert count(scene.metrics, "missed_tasks") == 2
+
+
+@pytest.mark.parametrize(
+    ("votes", "is_losing"),
+    [("", False), ("-", False), ("--", True), ("++++--", False), ("++++---", True), ("---+", False)],
+)
+def test_votes_are_lost_after_several_misses_in_a_row(votes: str, is_losing: bool) -> None:
+    assert is_losing_votes([one == "+" for one in votes]) is is_losing

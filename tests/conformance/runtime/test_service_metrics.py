@@ -1,0 +1,24 @@
+"""Tests that a service exports why it is not ready, and that `operator doctor` reads it."""
+
+from zarathustra.cli.operator.service_metrics import fetch_metrics
+from zarathustra.runtime.http import build_app, serve_http
+from zarathustra.runtime.lifecycle import Runtime
+
+
+async def test_only_the_current_causes_are_reported() -> None:
+    async def list_problems() -> list[str]:
+        return (await fetch_metrics(f"http://127.0.0.1:{port}")).list_problems()
+
+    runtime = Runtime("gateway")
+    async with serve_http(build_app(runtime.health, runtime.metrics), "127.0.0.1:0") as port:
+        for reason in ("starting", "bus_unreachable"):
+            runtime.health.wait_for("bus", reason)
+            assert await list_problems() == [f"waits for bus ({reason})"]
+        runtime.health.fulfil("bus")
+        for name, value in {"published": 1, "inbound_poll_age_seconds": 99, "peer_up": 1}.items():
+            assert await list_problems() == []
+            runtime.metrics.gauge(name, "").set(value)
+        assert await list_problems() == ["has not been reached by any peer for 99 s"]
+        runtime.health.note_turn("clock", within_s=-1)
+        assert await list_problems() == ["waits for clock (stalled)"]
+    assert await list_problems() == ["does not respond"]

@@ -27,7 +27,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
+from zarathustra.core.types import MAX_SCORE_MICRO, Address, Micro, ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.relaying.client import RelayerClient, is_genuine_name, is_genuine_team, verify_code
 from zarathustra.relaying.codec import decode
@@ -71,6 +71,7 @@ class _Relayer:
     public_url: str
     client: RelayerClient
     is_up: bool | None = None  # None before the first round
+    account: Address | None = None
     texts: dict[str, Mapping[str, str]] = field(default_factory=dict)  # names and links to code, by path and account
     offers: dict[int, Offer] = field(default_factory=dict)
     projects: frozenset[int] = frozenset()  # that it has entrants or labels for
@@ -116,6 +117,10 @@ class Relayers:
     def url(self) -> str:
         """The public URL of the first relayer that responds; empty if none does."""
         return next((one.public_url for one in self._relayers if one.is_up), "")
+
+    def get_accounts(self) -> dict[str, Address | None]:
+        """Return each relayer's account by its public URL; None for a relayer that does not respond."""
+        return {one.public_url: None if one.is_up is False else one.account for one in self._relayers}
 
     def get_name(self, account: str) -> str:
         """Return an account's display name; empty if it has none."""
@@ -211,6 +216,7 @@ class Relayers:
     async def _poll(self, relayer: _Relayer, number: int) -> None:
         """Copy the names, and the competitions whose turn it is. Raises Retry or Invalid if the relayer fails."""
         info = await relayer.client.fetch_info()
+        relayer.account = info.address
         relayer.projects, digests = frozenset(info.projects), Digests(relayer.client.deployment, info.address)
         query = select_projects().where(projects.c.host.is_not(None)).order_by(projects.c.project_id.desc())
         async with self._database.read() as connection:

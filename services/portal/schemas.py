@@ -778,6 +778,33 @@ class Health:
     difference: Annotated[Why | None, Meta(description="Set while the portal's data differs from the chain.")]
 
 
+class CheckState(StrEnum):
+    """The result of a check. Only a failing one means that the network cannot pay."""
+
+    OK = "ok"
+    WARNING = "warning"
+    FAILING = "failing"
+
+
+@dataclass(frozen=True)
+class StatusCheck:
+    """One condition for paying a winner."""
+
+    name: Annotated[str, Meta(description="chain, quorum, gateways, gas, relayers or tasks.")]
+    state: CheckState
+    summary: str
+    details: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class NetworkStatus:
+    """Whether the network can pay a winner now, as far as this portal can tell."""
+
+    can_pay: bool
+    checked_at: Annotated[datetime | None, Meta(description="Null until the first checks have finished.")]
+    checks: tuple[StatusCheck, ...]
+
+
 @dataclass(frozen=True)
 class Page(Generic[T]):
     """One page of a list. To get the next page, pass `next` as the `after` parameter; it is null on the last page."""

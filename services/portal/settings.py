@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from dataclasses import dataclass
+from ipaddress import ip_network
 from pathlib import Path
 
 from zarathustra.chain.deployments.addresses import parse_address
@@ -60,6 +61,9 @@ class Settings(DenylistSettings, BusSettings):
     private_network: bool = setting(
         "tell visitors that this network is private and has play money; `NETWORK_FILE` replaces it", default=False
     )
+    peer_networks: tuple[str, ...] = setting(
+        "private address ranges (CIDR) in which the status page may check gateways; also allows plain HTTP", default=()
+    )
     requests_per_minute: int = setting("rate limit for each client IP address", default=600)
     client_address_header: str | None = setting(
         "header in which your proxy passes the client's IP address", default=None
@@ -73,7 +77,12 @@ class Settings(DenylistSettings, BusSettings):
         return {symbol.strip(): parse_address(address.strip()) for symbol, _, address in pairs}
 
     def list_contradictions(self) -> list[str]:
-        """Return an error message if PUBLIC_TOKENS is malformed, or the two lists of relayers do not match."""
+        """Return an error message if a token or range is malformed, or the two lists of relayers do not match."""
+        try:
+            for text in self.peer_networks:
+                ip_network(text)
+        except ValueError as error:
+            return [f"PEER_NETWORKS needs ranges such as 10.0.0.0/8: {error}"]
         if self.relayer_urls and not self.network_file and len(self.relayer_urls) != len(self.public_relayer_urls):
             return ["RELAYER_URLS must have one URL for each of PUBLIC_RELAYER_URLS"]
         with suppress(ValueError):

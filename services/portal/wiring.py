@@ -32,6 +32,7 @@ from services.portal.projection.follow import TOPICS, Follower, read_offsets
 from services.portal.projection.tables import USAGE
 from services.portal.relayers import Relayers
 from services.portal.settings import Settings
+from services.portal.status.monitor import StatusMonitor
 from services.portal.takedown import AllowedFiles, Takedowns
 from zarathustra.bus.kafka.batches import skip_short_records
 from zarathustra.bus.kafka.member import KafkaConsumer
@@ -136,6 +137,8 @@ def build_portal(
     gateways = [web.get("/gateways.json", GatewayList(rpc, deployment).on_list)] if rpc and deployment.gateways else []
     pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking, has_gateways=bool(gateways))
     deposits = DepositStops(rpc, deployment, runtime, announce)
+    monitor = StatusMonitor(settings, deployment, database, rpc, relayers, runtime, bodies.clear)
+    pages.renderer.share(monitor=monitor)
     pages.renderer.share(relayers=relayers, deposits=deposits)
     rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
@@ -147,6 +150,7 @@ def build_portal(
             return await feed.on_events(request)
 
     endpoints = [*ENDPOINTS, restaking.build_endpoint(), *build_account_endpoints(deployment), health]
+    endpoints.append(monitor.build_endpoint())
     endpoints += build_standing_endpoints(relayers)
     endpoints += build_update_endpoints(denylist)
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes(denylist)]
@@ -161,6 +165,7 @@ def build_portal(
             "restaking": restaking.run,
             "relayers": relayers.run,
             "deposits": deposits.run,
+            "status": monitor.run,
             "probes": lambda: run_probe_loop({"bus": probe_bus(consumer)}, runtime),
         },
         routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],

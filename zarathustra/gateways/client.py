@@ -80,7 +80,7 @@ class GatewayClient:
         now = asyncio.get_running_loop().time()
         expiry, handshake = self._handshakes.get(peer.url, (now, None))
         if handshake is None or now >= expiry:
-            expiry, handshake = now + HANDSHAKE_VALID_SECONDS, await self._fetch_handshake(peer, tries)
+            expiry, handshake = now + HANDSHAKE_VALID_SECONDS, await self.fetch_handshake(peer, tries)
         self._handshakes.pop(peer.url, None)  # a mismatch is not cached, because its operator will correct it
         confirmed = confirm_peer(peer, handshake, self._domain)
         self._handshakes[peer.url] = expiry, handshake
@@ -95,7 +95,8 @@ class GatewayClient:
             response = await self._http.request(method, peer.url + path, max_bytes=max_bytes, tries=tries, **options)
         return Response(response.status, response.body, response.headers)
 
-    async def _fetch_handshake(self, peer: Peer, tries: int) -> Handshake:
+    async def fetch_handshake(self, peer: Peer, tries: int) -> Handshake:
+        """Request a peer's handshake, without the cache and without comparing it with the chain."""
         with self._reach(peer):
             response = await self._http.request(
                 "GET", peer.url + HANDSHAKE_PATH, max_bytes=MAX_HANDSHAKE_BYTES, tries=tries, seconds=HANDSHAKE_SECONDS

@@ -103,6 +103,7 @@ class Endpoint:
     is_shared: bool = True  # cacheable; false if the response can change while the database does not
     content_type: str = JSON
     encode: Callable[[Any], bytes] = msgspec.json.encode
+    is_failing: Callable[[Any], bool] | None = None  # for uptime monitors: never cached, and 503 if this is true
 
     @property
     def has_parts(self) -> bool:
@@ -232,7 +233,7 @@ def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int
         stats = await queries.read_stats(connection)
         health = runtime.health
         return Health(
-            is_ready=health.is_ready,
+            is_ready=health.is_live and not health.get_unmet_conditions(),
             waiting_for=health.get_unmet_conditions(),
             chain_id=chain_id,
             block=stats.block,
@@ -310,6 +311,11 @@ def _build_handler(
             return endpoint.encode(await endpoint.find(connection, question))
 
     async def handle(request: web.Request) -> web.Response:
+        if endpoint.is_failing is not None:  # the query is ignored, because monitors add one to bypass caches
+            async with database.read() as connection:
+                found = await endpoint.find(connection, Question(request.match_info, Part(None)))
+            status = 503 if endpoint.is_failing(found) else 200
+            return web.json_response(body=endpoint.encode(found), status=status, headers={"Cache-Control": "no-store"})
         question = read_request(request, has_parts=endpoint.has_parts, options=endpoint.options)
         search = partial(load_body, question)
         body = await (bodies.get(request.path_qs, search) if endpoint.is_shared else search())
@@ -323,12 +329,13 @@ def _build_openapi_operation(endpoint: Endpoint, schema: Any, problem: Any) -> d
     parameters = [_describe_parameter(name, "path") for name in in_path]
     in_query = (*PAGING, *endpoint.options) if endpoint.has_parts else endpoint.options
     parameters += [_describe_parameter(name, "query") for name in in_query]
+    response = {"description": endpoint.summary, "content": {endpoint.content_type: {"schema": schema}}}
     return {
         "summary": endpoint.summary,
         "operationId": endpoint.path.replace("{", "").replace("}", "").replace("/", "-"),
         "parameters": parameters,
         "responses": {
-            "200": {"description": endpoint.summary, "content": {endpoint.content_type: {"schema": schema}}},
+            **dict.fromkeys(("200", "503") if endpoint.is_failing else ("200",), response),
             "default": problem,
         },
     }

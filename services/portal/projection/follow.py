@@ -98,6 +98,8 @@ class Follower:
         if await self._has_all_events():
             await self._apply_operator_messages()
             self._runtime.health.fulfil(PROJECTION)
+            # Every replica loses Kafka at once. They must stay listed, to serve what they have and the status page.
+            self._runtime.health.tolerate(Reason.BUS_UNREACHABLE.code)
         self._apply_backpressure()
         await self._store_offsets()
 

@@ -85,6 +85,7 @@ async def test_every_endpoint_matches_the_openapi_document(site: Site) -> None:
         *(f"/v1/{one.path}" for one in ENDPOINTS),
         *(f"/v1/{one.path}" for one in build_account_endpoints(DEPLOYMENT)),
         "/v1/health",
+        "/v1/status",
         "/v1/restaking",
         "/v1/projects/{project}/updates",
         "/v1/projects/{project}/write-up",

@@ -101,7 +101,7 @@ async def test_visitor_gets_the_command_that_verifies_a_verdict(tmp_path: Path, 
 async def test_operator_sees_the_network_status_in_one_sentence(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await tab.click("nav >> text=Network")
-        await arrive(tab, "3 operators are active. A verdict takes about 12 s.")
+        await arrive(tab, "Usual time to a verdict 12 s")
 
 
 async def test_pages_are_complete_without_javascript(tmp_path: Path, width: int) -> None:

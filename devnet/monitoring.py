@@ -15,22 +15,28 @@ ALERTS: Final = ROOT / "deploy" / "k8s" / "charts" / "zarathustra" / "monitoring
 READY: Final = "/-/ready"
 
 
-async def start_prometheus(devnet: Devnet) -> str:
+async def start_prometheus(
+    devnet: Devnet, program: str = PROGRAM, *, rules: Path = ALERTS, interval: str = "1s"
+) -> str:
     """Start Prometheus under the network's supervisor, and return its URL once it is ready."""
     specs = [process.spec for process in devnet.supervisor.processes]
     targets = {spec.name: spec.ready_url.removeprefix("http://").removesuffix("/readyz") for spec in specs}
     places = [{"targets": [address], "labels": {"instance": name}} for name, address in targets.items()]
-    spec = build_prometheus(PROGRAM, devnet.directory, {"static_configs": places})
+    spec = build_prometheus(program, devnet.directory, {"static_configs": places}, rules=rules, interval=interval)
     devnet.supervisor.start(spec)
     await devnet.supervisor.wait_until_ready([spec.name], timeout_s=READY_SECONDS)
     return spec.ready_url.removesuffix(READY)
 
 
-def build_prometheus(program: str, directory: Path, targets: Mapping[str, object]) -> ProcessSpec:
-    """Return the process specification of a Prometheus that scrapes every second. `targets` is its discovery config."""
-    job = {"job_name": "zarathustra", "scrape_interval": "1s", **targets}
+def build_prometheus(
+    program: str, directory: Path, targets: Mapping[str, object], *, rules: Path = ALERTS, interval: str = "1s"
+) -> ProcessSpec:
+    """Return the process specification of Prometheus. `targets` is its discovery config."""
+    job = {"job_name": "zarathustra", **targets}
+    intervals = {"scrape_interval": interval, "evaluation_interval": "4s"}
     configuration = directory / "prometheus.yaml"
-    configuration.write_text(json.dumps({"rule_files": [str(ALERTS)], "scrape_configs": [job]}))  # JSON is YAML
+    document = {"global": intervals, "rule_files": [str(rules)], "scrape_configs": [job]}
+    configuration.write_text(json.dumps(document))  # JSON is YAML
     url = f"127.0.0.1:{find_free_port()}"
     command = (
         program,

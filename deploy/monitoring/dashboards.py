@@ -39,12 +39,69 @@ OPERATOR = Dashboard(
     "operator",
     "Operator",
     {
-        "Health": [
-            Panel("Services up", "1: up, 0: down.", {"{{instance}}": 'up{job="zarathustra"}'}),
+        "Am I earning?": [
             Panel(
-                "Head of the chain",
-                "The newest block that each service knows. A flat line means that its RPC node is down or stuck.",
-                {"{{instance}}": any_service("head_block")},
+                "Votes that counted",
+                "Share of the last 100 settled tasks whose certificate has the operator's vote. Only those pay.",
+                {"{{instance}}": "eigen_performance_score"},
+                "percent",
+            ),
+            Panel(
+                "Stake",
+                "In the token's smallest unit: 32e18 is 32 ETH. A slash lowers it.",
+                {"{{instance}}": "eigen_registered_stakes"},
+                "sci",
+            ),
+            Panel(
+                "Standing",
+                "An operator that earns is in the set (1), is not slashed (0), and has missed no recent task (0).",
+                {
+                    "{{instance}} in the set ({{status}})": "zarathustra_validator_in_operator_set",
+                    "{{instance}} slashed": "eigen_slashing_status",
+                    "{{instance}} tasks missed in a row": "zarathustra_validator_missed_tasks",
+                },
+            ),
+        ],
+        "If not, why?": [
+            Panel(
+                "Services that are not ready",
+                "Each line at 1 names a service, the dependency that it waits for, and the reason.",
+                {
+                    "{{instance}} {{dependency}} {{reason}}": or_zero(any_service("waiting_for"), "validator"),
+                    "services that are down": 'sum(1 - up{job="zarathustra"})',
+                },
+            ),
+            Panel(
+                "Tasks that gas pays for",
+                "By account, at the current gas price. Fees do not return to these accounts, so refill them.",
+                {"{{role}} {{account}}": f"min by (role, account) ({any_service('affordable_tasks')})"},
+            ),
+            Panel(
+                "Age of the chain's head",
+                "More than a minute means that the RPC node is late, stuck or down.",
+                {"{{instance}}": any_service("head_age_seconds")},
+                "s",
+            ),
+            Panel(
+                "Time since a peer reached us",
+                "Peers poll for our votes at least every 25 seconds. It is 0 if the network has no other gateway.",
+                {
+                    "{{instance}}": or_zero(
+                        "zarathustra_gateway_inbound_poll_age_seconds and zarathustra_gateway_mirror == 0"
+                        " and ignoring (state) zarathustra_gateway_peers > 0",
+                        "validator",
+                    )
+                },
+                "s",
+            ),
+            Panel(
+                "Backlog",
+                "Work that waits. Kafka's lag is the last known one while the broker is down.",
+                {
+                    "open tasks": "sum(zarathustra_performer_followed_tasks)",
+                    "evaluations": "sum(zarathustra_evaluator_pending_requests)",
+                    "Kafka records": f"sum({any_service('lag_records')})",
+                },
             ),
             Panel(
                 "Starts",
@@ -52,7 +109,7 @@ OPERATOR = Dashboard(
                 {"{{instance}}": 'changes(process_start_time_seconds{job="zarathustra"}[1h])'},
             ),
         ],
-        "Earnings": [
+        "Votes and fees": [
             hourly(
                 "Votes",
                 "zarathustra_validator_votes_total",
@@ -83,24 +140,24 @@ OPERATOR = Dashboard(
                 "The operator's total claimed fees, in the token's smallest unit. The token 0x00…00 is ETH.",
                 {"{{token}}": "max by (token) (eigen_fees_earned_total)"},
             ),
-            Panel(
-                "Votes that counted",
-                "Share of the last 100 settled tasks whose certificate has the operator's vote.",
-                {"{{instance}}": "eigen_performance_score"},
-                "percent",
-            ),
         ],
         "Resources": [
             Panel(
                 "Memory",
                 "Resident memory of each service.",
-                {"{{instance}}": 'process_resident_memory_bytes{job="zarathustra"}'},
+                {
+                    "{{instance}}": 'process_resident_memory_bytes{job="zarathustra"}',
+                    "{{instance}} workers": "zarathustra_evaluator_worker_memory_bytes",
+                },
                 "bytes",
             ),
             Panel(
                 "CPU",
                 "Cores that each service keeps busy.",
-                {"{{instance}}": 'rate(process_cpu_seconds_total{job="zarathustra"}[$__rate_interval])'},
+                {
+                    "{{instance}}": 'rate(process_cpu_seconds_total{job="zarathustra"}[$__rate_interval])',
+                    "{{instance}} workers": "deriv(zarathustra_evaluator_worker_cpu_seconds[$__rate_interval])",
+                },
             ),
             Panel(
                 "RPC latency",

@@ -12,7 +12,7 @@ import pytest
 from tests.kit.alerts import ALERTS, ALERTS_FILE, FIRST_EVENTS, GONE, HISTORIES, JOB, Series, count
 
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
-MINUTES = 88  # the time at which alerts are evaluated
+STEPS = 88  # the sample at which alerts are evaluated
 
 pytestmark = pytest.mark.skipif(PROMTOOL is None, reason="no promtool: install Prometheus, or set PROMTOOL")
 
@@ -38,14 +38,25 @@ def test_denylist_alert_covers_every_service_with_a_denylist(tmp_path: Path) -> 
     evaluate(tmp_path, {"DenylistInvalid": [(count(name, JOB).fires, True) for name in names]})
 
 
-def evaluate(folder: Path, cases: Mapping[str, Iterable[tuple[Series, bool]]]) -> None:
+def test_slash_is_reported_for_a_day_and_not_again_by_a_new_pod(tmp_path: Path) -> None:
+    status, stake = (f'eigen_{name}{{service="v", instance="a"}}' for name in ("slashing_status", "registered_stakes"))
+    old = {status: "0x9 1x80", stake: "32x9 28x80"}
+    replaced = {status: "1x80", status.replace('"a"', '"b"'): "_x80 1x10"}
+    cases = [(old, False), (replaced, False), (old | {stake: "32x9 28x70 25x10"}, True)]
+    evaluate(tmp_path, {"Slashed": cases}, unit="h")
+
+
+def evaluate(folder: Path, cases: Mapping[str, Iterable[tuple[Series, bool]]], *, unit: str = "m") -> None:
     """Test each alert in its own rule file, because promtool evaluates every rule in a file for every case."""
-    for alert, examples in cases.items():
+    for name, examples in cases.items():
+        alert = name.split()[0]
         rules = [rule for rule in ALERTS if rule["alert"] == alert]
         assert rules
         (folder / f"{alert}.rules").write_text(json.dumps({"groups": [{"name": alert, "rules": rules}]}))
-        tests = [build_test(alert, series, is_firing=is_firing) for series, is_firing in examples]
-        (folder / f"{alert}.test").write_text(json.dumps({"rule_files": [f"{alert}.rules"], "tests": tests}))
+        tests = [build_test(alert, series, unit, is_firing=is_firing) for series, is_firing in examples]
+        (folder / f"{name}.test").write_text(
+            json.dumps({"rule_files": [f"{alert}.rules"], "evaluation_interval": f"1{unit}", "tests": tests})
+        )
     run_promtool("test", "rules", *folder.glob("*.test"))
 
 
@@ -54,13 +65,13 @@ def run_promtool(*arguments: str | Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def build_test(alert: str, series: Series, *, is_firing: bool) -> dict[str, object]:
+def build_test(alert: str, series: Series, unit: str, *, is_firing: bool) -> dict[str, object]:
     """Build a `promtool test rules` case. It only counts firing alerts, and ignores their annotations."""
     query = f'count(ALERTS{{alertname="{alert}", alertstate="firing"}})'
     expected = [{"labels": "{}", "value": 1}] if is_firing else []
     return {
         "name": f"{alert} {'fires' if is_firing else 'is silent'}",
-        "interval": "1m",
+        "interval": f"1{unit}",
         "input_series": [{"series": name, "values": values} for name, values in series.items()],
-        "promql_expr_test": [{"expr": query, "eval_time": f"{MINUTES}m", "exp_samples": expected}],
+        "promql_expr_test": [{"expr": query, "eval_time": f"{STEPS}{unit}", "exp_samples": expected}],
     }

@@ -8,6 +8,7 @@ from typing import Any, get_args
 import pytest
 
 from deploy.monitoring.dashboards import DASHBOARDS
+from deploy.monitoring.grafana import filter_namespace
 from tests.kit.alerts import ALERTS, HISTORIES
 from tests.kit.paths import ROOT
 from tools.documents import read_sources
@@ -68,10 +69,17 @@ def test_every_alert_has_a_duration_a_severity_and_a_remedy(alert: dict[str, Any
 
 
 def test_every_alert_has_test_scenarios() -> None:
-    assert [alert["alert"] for alert in ALERTS] == [*HISTORIES]
+    assert sorted(alert["alert"] for alert in ALERTS) == sorted({case.split()[0] for case in HISTORIES})
 
 
 def test_every_panel_has_a_unit_and_a_description() -> None:
     panels = [panel for board in DASHBOARDS for row in board.rows.values() for panel in row]
     assert len(DASHBOARDS) == 7
     assert [panel.title for panel in panels if not (panel.unit and panel.description.endswith("."))] == []
+
+
+def test_namespace_filter_is_added_to_every_kind_of_selector() -> None:
+    query = 'sum by (a) (up{job="zarathustra"}) / rate(eigen_x[1h]) or {__name__=~"zarathustra_.+_ready"}'
+    assert filter_namespace(query).replace('namespace=~"$namespace"', "N") == (
+        'sum by (a) (up{N, job="zarathustra"}) / rate(eigen_x{N}[1h]) or {N, __name__=~"zarathustra_.+_ready"}'
+    )

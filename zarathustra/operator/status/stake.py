@@ -37,7 +37,8 @@ async def watch_stake(
     member = runtime.metrics.gauge(
         "in_operator_set", "1 if the operator is active, and the latest set has its signing key", ["status"]
     )
-    search, known, was_slashed = EventSearch(chain.rpc, chain.deployment), None, False
+    search, was_slashed = EventSearch(chain.rpc, chain.deployment), False
+    known: int | None = None
     earnings = Earnings(chain, search, operator_id, runtime.metrics, is_lifetime=is_lifetime)
 
     async def read() -> None:

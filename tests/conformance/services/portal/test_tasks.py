@@ -98,7 +98,7 @@ async def test_visitor_gets_the_command_that_verifies_a_verdict(tmp_path: Path, 
         await wait_for_text(tab, "zarathustra verify 1 1")
 
 
-async def test_operator_sees_the_network_status_in_one_sentence(tmp_path: Path, width: int) -> None:
+async def test_operator_sees_the_usual_time_to_a_verdict(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await tab.click("nav >> text=Network")
         await arrive(tab, "Usual time to a verdict 12 s")

@@ -132,7 +132,9 @@ class Relayer:
                 runtime.log.warning("Step failed", step=name, error=str(error))
             if name in LOCAL_STEPS or name in POLLS_BETWEEN:
                 await pause(runtime.stop, POLLS_BETWEEN.get(name, 1) * rounds.poll_seconds)
-            if name not in LOCAL_STEPS:
+            if name == "registrations":
+                await cancel_on_stop(partial(rounds.wait_for_queue, current), runtime.stop)
+            elif name not in LOCAL_STEPS:
                 await cancel_on_stop(current.ended.wait, runtime.stop)
 
 

@@ -92,6 +92,15 @@ class Rounds:
                 head, changes = self.clock.head, self._database.changes
                 self._start_round()
 
+    async def wait_for_queue(self, current: Round) -> None:
+        """Wait until a round ends, or for one poll if entries are queued, so that a stalled clock cannot lose them."""
+        while not current.ended.is_set():
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self.poll_seconds):
+                    await current.ended.wait()
+            if not self.clock.is_idle and self._has_queue():
+                return
+
     async def fetch_recent(self, project_id: ProjectId) -> Snapshot:
         """Return a competition as of this round. It can be one poll out of date, so use it only for display."""
         current, known = self.current, self._chain.get_last(project_id)
@@ -111,7 +120,10 @@ class Rounds:
         delay = compute_idle_pause(self.poll_seconds, MAX_IDLE_SECONDS) if self.clock.is_idle else 0
         if get_time() < self.current.started_at + delay:
             return False
-        return self.current.has_failed or self._database.read_row(f"{QUEUED} LIMIT 1") is not None
+        return self.current.has_failed or self._has_queue()
+
+    def _has_queue(self) -> bool:
+        return self._database.read_row(f"{QUEUED} LIMIT 1") is not None
 
     def _start_round(self) -> None:
         self.current.ended.set()

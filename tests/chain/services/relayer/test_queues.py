@@ -99,6 +99,18 @@ async def test_open_competition_registers_two_hundred_students_from_one_address(
     assert (await contest.reader.holdout.fetch_entry(1, student.account, COMMITMENT)).registered_at
 
 
+async def test_queue_is_sent_while_the_block_clock_stands(prepared):
+    async def has_joined():
+        return (await prepared.reader.holdout.fetch_choice(1, student)).sequence > 0
+
+    async with run_relayer(await prepared.publish(INVITED)) as running:
+        job = asyncio.create_task(running.relayer.build_jobs()["registrations"]())
+        student = await choose(running, 1, 0)
+        await until(has_joined)
+        running.relayer.context.runtime.stop.set()
+        await within(job)
+
+
 async def test_choice_that_runs_out_of_gas_is_sent_again_in_the_next_round(prepared):
     async with run_relayer(await prepared.publish(INVITED)) as running:
         student = await choose(running, 1, 0)

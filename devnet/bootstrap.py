@@ -1,12 +1,14 @@
 """Sets up a network before its services start: contracts, registered operators, an operator set and Kafka topics."""
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from typing import TypeVar
+from dataclasses import replace
+from types import MappingProxyType
+from typing import Any, TypeVar
 
 from devnet.keys import AdministratorKey, OperatorKeys, derive_key
-from devnet.parts.chain import DevelopmentChain
+from devnet.parts.chain import ChainControl
 from devnet.token import (
     MIN_FEE,
     USDC_MIN_FEE,
@@ -49,7 +51,7 @@ T = TypeVar("T")
 
 
 @asynccontextmanager
-async def in_a_hurry(chain: DevelopmentChain, rpc: Rpc) -> AsyncIterator[None]:
+async def in_a_hurry(chain: ChainControl, rpc: Rpc) -> AsyncIterator[None]:
     """Mine blocks rapidly within the context.
 
     Setup sends a dozen sequential transactions, which would take 1 s each.
@@ -69,18 +71,19 @@ async def in_a_hurry(chain: DevelopmentChain, rpc: Rpc) -> AsyncIterator[None]:
 
 
 async def deploy_contracts(
-    chain: DevelopmentChain,
+    chain: ChainControl,
     rpc: Rpc,
     administrator: AdministratorKey,
     treasury: Address,
     operator_count: int,
     *,
     period_s: int = PERIOD_SECONDS,
+    overrides: Mapping[str, Any] = MappingProxyType({}),
 ) -> DeploymentRecord:
     """Deploy all contracts, with open registration and a short timelock as their administrator.
 
     In a competition, `period_s` is the number of seconds in which entrants can claim the prize, the time that each
-    claimant gets to reveal a model, and the time in which the owner can cancel.
+    claimant gets to reveal a model, and the time in which the owner can cancel. `overrides` replaces parameters.
     """
     deployer = EcdsaSecretKey.generate()
     for address in (compute_address(deployer), administrator.address):
@@ -105,13 +108,13 @@ async def deploy_contracts(
         competition_attempt_blocks=ATTEMPT_BLOCKS,
         competition_attempts=ATTEMPTS,
     )
-    record = await deploy(sender, rpc, parameters, chain_id=chain.chain_id)
+    record = await deploy(sender, rpc, replace(parameters, **overrides), chain_id=chain.chain_id)
     await validate_chain(rpc)  # a new chain has too few blocks for this check until now
     return record
 
 
 async def offer_tokens(
-    chain: DevelopmentChain, rpc: Rpc, file: NetworkFile, administrator: AdministratorKey
+    chain: ChainControl, rpc: Rpc, file: NetworkFile, administrator: AdministratorKey
 ) -> tuple[DevelopmentToken, DevelopmentUsdc]:
     """Deploy two worthless ERC-20 tokens, and add them to the tokens that projects may pay in."""
     sender = await create_faucet(chain, rpc, TOKEN_HOLDER)
@@ -121,7 +124,7 @@ async def offer_tokens(
     return token, usdc
 
 
-async def create_faucet(chain: DevelopmentChain, rpc: Rpc, key: EcdsaSecretKey | None = None) -> Sender:
+async def create_faucet(chain: ChainControl, rpc: Rpc, key: EcdsaSecretKey | None = None) -> Sender:
     """Give test ETH to an account, by default a new one, and return its sender."""
     key = key or EcdsaSecretKey.generate()
     await chain.fund(rpc, compute_address(key), FAUCET)
@@ -129,13 +132,15 @@ async def create_faucet(chain: DevelopmentChain, rpc: Rpc, key: EcdsaSecretKey |
 
 
 async def register_operators(
-    chain: DevelopmentChain, rpc: Rpc, network: Network, operators: Sequence[OperatorKeys]
+    chain: ChainControl, rpc: Rpc, network: Network, operators: Sequence[OperatorKeys]
 ) -> None:
     """Register each operator with its stake and BLS key, then snapshot (seal) the operator set on chain."""
     backend = load_backend(FAST)
+    accounts = [
+        one for keys in operators for one in (keys.owner_address, Address(keys.operator_id), keys.keeper_address)
+    ]
+    await asyncio.gather(*(chain.fund(rpc, address, FAUCET) for address in accounts))
     for keys in operators:
-        for address in (keys.owner_address, Address(keys.operator_id), keys.keeper_address):
-            await chain.fund(rpc, address, FAUCET)
         async with open_client(network, keys.owner, poll_seconds=HURRY_SECONDS) as owner:
             await register_operator(
                 owner,

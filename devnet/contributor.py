@@ -21,7 +21,7 @@ from devnet.bootstrap import FAUCET
 from devnet.cluster import in_cluster, read_files
 from devnet.example import FOLDER
 from devnet.keys import derive_key
-from devnet.parts.anvil import Anvil
+from devnet.parts.funding import fund_account
 from devnet.testnet import wait_until_answered
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import RewardStatus
@@ -47,7 +47,7 @@ CHAIN_URL, STORE_URL, PORTAL_URL, UPLOAD_URL = (f"http://127.0.0.1:{port}" for p
 RELAYER_URL: Final = "http://127.0.0.1:9111"
 PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
 ATTEMPT_BLOCKS: Final = 600  # on a busy machine, the services need minutes to start
-OPEN_BLOCKS: Final = 30 * 24 * 3600  # 30 days
+OPEN_BLOCKS: Final = 30 * 24 * 3600  # at least 30 days
 COMPOSE_STEPS: Final = """
 The network is running. Its portal is at {portal}/projects/{project}
 To submit a better model, open a second terminal in this folder. It needs the command line: pip install .
@@ -81,8 +81,7 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
     if release is not None:
         async with in_cluster(release) as cluster:
             await cluster.write("Secret", "guest", read_files(guest))
-    # Clients refuse gateways at private addresses. This one writes to the first site's store, and the others pull.
-    network = replace(file, record=replace(file.record, gateways=None), upload_url="").network
+    network = through_store(file)
     async with open_account(network, "owner") as owner:
         project_id = await find_project(owner) or await publish_example(owner, network)
         print(f"Project {project_id} is f(x) = x². The operators evaluate its initial weights.")
@@ -92,6 +91,11 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
         await collect_reward(contributor, project_id, index)
     if release is None:
         print(COMPOSE_STEPS.format(portal=PORTAL_URL, project=project_id, guest=guest))
+
+
+def through_store(file: NetworkFile) -> Network:
+    """Return the network for a client that writes to the first site's store: clients refuse private gateways."""
+    return replace(file, record=replace(file.record, gateways=None), upload_url="").network
 
 
 async def prepare_guest(file: NetworkFile, folder: Path) -> None:
@@ -176,7 +180,7 @@ async def open_account(network: Network, role: str) -> AsyncIterator[Client]:
     """Open the account of a role, and fund it on first use."""
     async with open_client(network, derive_key(role)) as client:
         if await client.reader.market.fetch_balance(client.address) == 0:
-            await Anvil().fund(client.reader.rpc, client.address, FAUCET)
+            await fund_account(client.reader.rpc, client.address, FAUCET)
         yield client
 
 

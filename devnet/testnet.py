@@ -16,6 +16,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from zarathustra.sdk.administration.private_network import PRESET
+
 from devnet.bootstrap import (
     FAUCET,
     assign_to_sites,
@@ -27,10 +29,11 @@ from devnet.bootstrap import (
 )
 from devnet.cluster import Cluster, in_cluster, read_files
 from devnet.keys import create_administrator_key, create_operator_keys, create_relayer_key, format_operators
-from devnet.parts.anvil import Anvil
+from devnet.parts.funding import LastingChain, fund_account, identify_chain
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.chain.abi import GOVERNANCE
+from zarathustra.chain.deployments.deploy_parameters import GUARANTEE_FIELDS, HOLDOUT_FIELDS, DeploymentParameters
 from zarathustra.chain.deployments.deployment import dump_record, load_record
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
@@ -47,6 +50,10 @@ START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start,
 POLL_SECONDS: Final = 1.0
 DEPLOYMENT: Final = "deployment.json"  # written last, so it marks a completed bootstrap
 ENGINES: Final = (FLOAT32, EXACT)  # the default image has no torch, which the engine `cpu` needs
+# Competitions have the periods of a network on one server. Disputes stay optional, so `helm test` is paid in minutes.
+LASTING_PERIODS: Final = {
+    name: PRESET.get(name, getattr(DeploymentParameters, name)) for name in (*HOLDOUT_FIELDS, *GUARANTEE_FIELDS)
+}
 START_OVER: Final = "see 'Start over' in docs/guides/test-networks.md"
 LOST_CHAIN: Final = f"the chain no longer has this network's contracts: {START_OVER}"
 NO_GATEWAYS: Final = f"an earlier release founded this network, and its sites cannot find each other: {START_OVER}"
@@ -76,7 +83,7 @@ class Parts:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m devnet.testnet", description=__doc__)
-    parser.add_argument("--rpc-url", required=True, help="an anvil with the default chain id")
+    parser.add_argument("--rpc-url", required=True, help="anvil or services.chain, with the chain id 31337")
     parser.add_argument("--bootstrap-servers", required=True, action="append", help="a site's Kafka; repeatable")
     parser.add_argument("--gateway-url", default=[], action="append", help="each site's gateway, as its peers reach it")
     parser.add_argument("--relayer-url", default="", help="the relayer, as contributors reach it")
@@ -141,7 +148,7 @@ async def equip_services(parts: Parts, rpc: Rpc, directory: Path, cluster: Clust
     for number, operators in enumerate(assign_to_sites(founders, len(parts.brokers)), start=1):
         files[f"site-{number}"] = directory / f"site-{number}"
         files[f"site-{number}"].write_text(format_operators(one.operator_id for one in operators), encoding="utf-8")
-    await Anvil().fund(rpc, create_relayer_key(directory / "relayer"), FAUCET)
+    await fund_account(rpc, create_relayer_key(directory / "relayer"), FAUCET)
     if cluster is not None:
         await cluster.write("ConfigMap", "sites", files)
         await cluster.write("Secret", "relayer", read_files(directory / "relayer"))
@@ -157,12 +164,15 @@ async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:
 async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
     """Deploy the contracts, register operators with new keys, create the Kafka topics, and write the files."""
     _remove_leftover_keys(directory)
-    chain = Anvil()  # never started; used only for its RPC calls
+    chain = await identify_chain(rpc)
+    periods = LASTING_PERIODS if isinstance(chain, LastingChain) else {}
     operators = [create_operator_keys(number, directory / f"operator-{number}") for number in _operator_numbers(parts)]
     administrator = create_administrator_key(directory / "administrator")
     await chain.end_setup(rpc)  # otherwise each block that is mined on demand advances the clock by a second
     async with in_a_hurry(chain, rpc):
-        record = await deploy_contracts(chain, rpc, administrator, administrator.address, parts.operators)
+        record = await deploy_contracts(
+            chain, rpc, administrator, administrator.address, parts.operators, overrides=periods
+        )
         file = NetworkFile((parts.rpc_url,), parts.ipfs_url, record, engines=ENGINES)
         await register_operators(chain, rpc, file.network, operators)
         sites = assign_to_sites(operators, len(parts.brokers))

@@ -22,7 +22,28 @@ class ChainError(Exception):
     """The chain cannot be started."""
 
 
-class DevelopmentChain(Program, ABC):
+class ChainControl(ABC):
+    """The operations that setting up a network needs from its chain."""
+
+    chain_id: int
+
+    @abstractmethod
+    async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
+        """Make sure that `address` has at least `amount` wei."""
+
+    @abstractmethod
+    async def mine(self, rpc: Rpc) -> None:
+        """Mine a block now.
+
+        Until `end_setup` is called, each block advances the timestamp, so that timelock delays pass quickly.
+        """
+
+    @abstractmethod
+    async def end_setup(self, rpc: Rpc) -> None:
+        """Synchronize the chain's clock with the system clock, if the node allows that. Services compare the clocks."""
+
+
+class DevelopmentChain(Program, ChainControl):
     """A local Ethereum node, as an async context manager. Its state is lost when it stops, unless `kept_in` is set."""
 
     kept_in: Path | None = None  # the folder in which it saves its state, and from which it resumes
@@ -69,21 +90,6 @@ class DevelopmentChain(Program, ABC):
     @abstractmethod
     async def start(self) -> None:
         """Start the chain and return once it listens."""
-
-    @abstractmethod
-    async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
-        """Make sure that `address` has at least `amount` wei."""
-
-    @abstractmethod
-    async def mine(self, rpc: Rpc) -> None:
-        """Mine a block now.
-
-        Until `end_setup` is called, each block advances the timestamp, so that timelock delays pass quickly.
-        """
-
-    @abstractmethod
-    async def end_setup(self, rpc: Rpc) -> None:
-        """Synchronize the chain's clock with the system clock, if the node allows that. Services compare the clocks."""
 
     async def _wait_for_port(self, line: re.Pattern[bytes]) -> int:
         """Wait until the node's log matches the regular expression `line`, and return the port in its first group."""

@@ -21,7 +21,7 @@ from typing import Final
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID
 from devnet.parts.chain import HOST, ChainError, DevelopmentChain
-from devnet.parts.funding import FAUCET_KEY, top_up
+from devnet.parts.funding import FAUCET_KEY, open_faucet, top_up
 from devnet.running.children import LOG_TAIL_BYTES
 from services.chain.genesis import build_genesis
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_quantity
@@ -121,7 +121,7 @@ class Geth(DevelopmentChain):
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
         """Top up the balance of `address` to `amount`, with a transfer from the faucet."""
         async with self._funding:  # concurrent transfers would read the same nonce
-            await top_up(rpc, address, amount, chain_id=self.chain_id, poll_s=POLL_S)
+            await top_up(rpc, open_faucet(rpc, chain_id=self.chain_id, poll_s=POLL_S), address, amount)
 
     async def mine(self, rpc: Rpc) -> None:
         """Mine one block now."""

@@ -35,6 +35,7 @@ async def test_interrupted_and_repeated_run_creates_only_one_network(kafka_boots
         operators = [one.operator_id for one in sealed.operators]
         assert [*(await GatewaysReader(rpc, deployment).fetch_urls(operators)).values()] == 2 * ["http://gateway:9108"]
         assert (tmp_path / "site-1").read_text().lower() == ",".join(f"0x{one.hex()}" for one in operators)
+        assert load_record(tmp_path / "deployment.json").parameters.claim_time_s == 120  # anvil keeps short periods
         assert network.relayers == (parts.relayer_url,)
 
         password = (tmp_path / "operator-1" / "development-password").read_text()

@@ -40,7 +40,7 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
 @pytest.mark.usefixtures("release")
 def test_following_the_install_notes_passes_helm_test_and_pays_the_user(tmp_path: Path) -> None:
     output = follow_steps(run("helm", "get", "notes", NAME), tmp_path)
-    assert "Succeeded" in output.split()
+    assert {"Succeeded", f"{NAME}-payment"} <= {*output.split()}
     assert "The contributor was paid: it withdrew" in output
     assert "IMPROVED" in output.split()
 

@@ -26,7 +26,7 @@ async def test_upgrade_from_the_previous_release_loses_no_vote(tmp_path: Path) -
         build_image()
         deploy(*PREVIOUS_VALUES, chart=tmp_path / "previous" / CHART.relative_to(ROOT))
         await release.pay_during(upgrade_in_turn)
-        await release.pay_during(lambda: run("helm", "test", NAME))
+        await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
 
 
 def upgrade_in_turn() -> None:

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import json
+import os
 import time
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager, suppress
@@ -17,8 +18,10 @@ from deploy.monitoring.dashboards import DASHBOARDS
 from devnet.bootstrap import FAUCET
 from devnet.demo import TERMS
 from devnet.example import load_artefacts
-from devnet.parts.anvil import Anvil
+from devnet.parts.funding import fund_account
+from devnet.parts.geth import find_geth
 from devnet.running.ledger import fetch_events
+from tests.kit.chain.geth import skip_without_geth
 from tests.kit.helm import CHART, TESTNET, run_helm
 from tests.kit.kubernetes.control_plane import POLL_SECONDS, Api, find_programs, run_control_plane, wait_until
 from tests.kit.kubernetes.external_metrics import serve_external_metrics
@@ -46,6 +49,7 @@ VALUES = (
     "--set=settings.SIGNER_CA_FILE.key=ca.crt",
     "--set=settings.PEER_NETWORKS=127.77.0.0/16",  # the fake node's pods
     "--set=services.validator.replicas=1",
+    "--set=testnet.chain.blockSeconds=1",
     "--set=testnet.contributor=false",  # it would run again in each of a dozen revisions
 )
 GAP_SECONDS = 2.0  # pause between publishing two projects
@@ -68,8 +72,12 @@ EMPTY = {  # panels that stay empty without failures, better models or fee claim
 
 
 @pytest.mark.slow
-async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(tmp_path: Path) -> None:
+async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     programs = find_programs()
+    skip_without_geth()
+    monkeypatch.setenv("PATH", str(find_geth().parent), prepend=os.pathsep)
     write_kafka(tmp_path / "opt")
     async with (
         run_control_plane(programs, tmp_path) as api,
@@ -80,10 +88,11 @@ async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(tmp_pa
         restricted = {"pod-security.kubernetes.io/enforce": "restricted"}
         await api.ask("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE, "labels": restricted}})
         await create_certificates(api, tmp_path / "certificates")
+        await create_chain_volume(api)
         settle_while = partial(settle_baselines, api, tmp_path)
 
         await helm(api, "install", "net", CHART, *VALUES, "--wait", PATIENCE)
-        await helm(api, "test", "net")
+        await helm(api, "test", "net", PATIENCE)
         usual = median_low(await settle_while(wait_until(partial(has_answers, prometheus), seconds=SETTLE_SECONDS)))
 
         assert max(await settle_while(upgrade_in_turn(api))) <= usual + LATE_BLOCKS
@@ -118,8 +127,19 @@ async def create_certificates(api: Api, directory: Path) -> None:
     await api.ask("POST", f"/api/v1/namespaces/{NAMESPACE}/secrets", {"metadata": {"name": "signer"}, "data": data})
 
 
+async def create_chain_volume(api: Api) -> None:
+    """Offer a volume to the chain's claim, because `helm --wait` waits until that is bound."""
+    spec = {
+        "capacity": {"storage": "20Gi"},
+        "accessModes": ["ReadWriteOnce"],
+        "hostPath": {"path": "/unused"},
+        "claimRef": {"namespace": NAMESPACE, "name": "net-chain-blocks"},
+    }
+    await api.ask("POST", "/api/v1/persistentvolumes", {"metadata": {"name": "blocks"}, "spec": spec})
+
+
 async def scale_up(api: Api) -> None:
-    """Enable autoscaling by consumer lag for performers and validators, and wait until each has two replicas."""
+    """Enable autoscaling by backlog for performers and validators, and wait until each has two replicas."""
     by_lag = json.dumps({"by": "lag", "target": 1, "max": 2})
     values = [f"--set-json=services.{service}.autoscaling={by_lag}" for service in ("performer", "validator")]
     await helm(api, "upgrade", "net", CHART, "--reuse-values", *values, "--wait", PATIENCE)
@@ -169,7 +189,7 @@ async def settle_baselines(
 
 
 async def publish(api: Api, directory: Path) -> ProjectId:
-    """Publish a project, retrying while the store restarts."""
+    """Publish a project, retrying while the store or the chain restarts."""
     while True:
         with suppress(Retry):
             async with open_account(api, directory) as owner:
@@ -187,7 +207,7 @@ async def open_account(api: Api, directory: Path) -> AsyncIterator[Client]:
     network = Network(nodes, f"http://{store}:9100", deployment, engines=PROCESSOR_ENGINES)
     key = EcdsaSecretKey.generate()
     async with HttpRpc(network.rpc_urls, timeout_s=SETTLE_SECONDS) as rpc:
-        await Anvil().fund(rpc, compute_address(key), FAUCET)
+        await fund_account(rpc, compute_address(key), FAUCET)
     async with open_client(network, key) as client:
         yield client
 

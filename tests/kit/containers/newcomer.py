@@ -11,7 +11,7 @@ import pytest
 
 from devnet.bootstrap import FAUCET
 from devnet.contributor import open_account, publish_example
-from devnet.parts.anvil import Anvil
+from devnet.parts.funding import fund_account
 from tests.kit.containers.release import ATTEMPT_BLOCKS
 from tests.kit.containers.terminal import DEADLINE_S, IMAGE_REPOSITORY, IMAGE_TAG, CommandError, run, wait_until_empty
 from zarathustra.chain.deployments.addresses import parse_address
@@ -41,7 +41,7 @@ class Newcomer:
         with pytest.raises(CommandError, match=r"missing funds\."):
             self.run(*init)
         async with HttpRpc(self.network.rpc_urls) as rpc:
-            await Anvil().fund(rpc, parse_address(self.run("config", "show")["address"]), FAUCET)
+            await fund_account(rpc, parse_address(self.run("config", "show")["address"]), FAUCET)
         return self.run(*init, "--yes")
 
     async def earn(self, gateway_url: str) -> None:

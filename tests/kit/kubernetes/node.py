@@ -55,6 +55,7 @@ class Node:
     directory: Path
     opt: Path
     _pods: dict[str, asyncio.Task[None]] = field(default_factory=dict)
+    _numbers: dict[str, int] = field(default_factory=dict)  # by name, so clients of a StatefulSet's pod can reconnect
 
     def __post_init__(self) -> None:
         self.directory.mkdir()
@@ -68,7 +69,8 @@ class Node:
             for pod in pods:
                 uid = pod["metadata"]["uid"]
                 if uid not in self._pods:
-                    address = f"127.77.{len(self._pods) // 250}.{len(self._pods) % 250 + 1}"
+                    number = self._numbers.setdefault(pod["metadata"]["name"], len(self._numbers))
+                    address = f"127.77.{number // 250}.{number % 250 + 1}"
                     self._pods[uid] = asyncio.create_task(_Pod(self, pod, address).run())
             await self._write_hosts(pods)
             await asyncio.sleep(POLL_SECONDS)

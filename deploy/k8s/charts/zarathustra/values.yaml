@@ -166,5 +166,10 @@ testnet:
   enabled: false
   operators: 3
   contributor: false # a Job that publishes the example project, wins a reward, and funds an account for you
-  chain: {image: "ghcr.io/foundry-rs/foundry:v1.7.1", size: 1Gi}
+  chain:
+    blockSeconds: 4
+    maxOutageDays: 30 # MAX_OUTAGE_DAYS: raise it to start a chain that was off for longer
+    blocksSize: 20Gi # the chain's disk; you can raise it later if its storage class can expand volumes
+    image: "ghcr.io/foundry-rs/foundry:v1.7.1" # anvil and its disk, for networks that 0.5.0 or earlier installed
+    size: 1Gi
   kafka: {image: "apache/kafka:4.3.1", size: 4Gi}

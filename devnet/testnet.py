@@ -16,8 +16,6 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from zarathustra.sdk.administration.private_network import PRESET
-
 from devnet.bootstrap import (
     FAUCET,
     assign_to_sites,
@@ -43,6 +41,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SetVersion
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.administration.private_network import PRESET
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
 

@@ -106,6 +106,7 @@ class OneServer:
         shutil.move(self.folder / "admin" / "backup.tgz", self.folder / "spare")
 
     def check_visitors(self) -> None:
+        self.outages.wait_for(lambda: self._get("/v1/status"))
         assert "play money" in self._get("/")
         assert f"{self.url} --private" in self._get("/host")
         assert "error" in self.outages.call("admin_nodeInfo")

@@ -143,7 +143,8 @@ class Intake:
             require_not_upgraded(self._context, model.account)
         if (known := self._models.find(*model.key)) is None:
             return False
-        if model.is_encrypted and 0 < model.sequence < known.sequence:  # a replay
+        # A replay. Only a newer message brings a replaced entry back, because that can take another entry's slot.
+        if model.is_encrypted and 0 < model.sequence < known.sequence + (known.problem == REPLACED):
             return True
         if known.problem:
             return False
@@ -259,8 +260,6 @@ class Intake:
         replaced = next(iter(dropped), None)
         if reservation := self._database.reservations.find(model.key):
             reservation.lease.end()
-        if row in dropped and (known := self._models.find(*model.key)) and known.sequence == row.sequence:
-            return self._describe(snapshot, model)  # a replay must not use up its author's quota
         if reservation is None or reservation.manifest.size < len(content):
             self._validate_room(model, len(content), replaced)
         self._bookings.validate(snapshot, model, replaced)

@@ -41,7 +41,7 @@ def test_relayer_that_leaves_out_a_step_is_detected(network: Network, step: str,
     assert all(text in str(result) for text in breaches), str(result)
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3, 4])
+@pytest.mark.parametrize("seed", [1, 2, 3, 358])  # in 358, the upload of a replaced entry is replayed
 def test_what_an_entrant_was_last_told_is_what_happens(network: Network, seed: int) -> None:
     result = run_people(network, seed)
     assert not result.breach, str(result)

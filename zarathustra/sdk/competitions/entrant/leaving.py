@@ -174,8 +174,8 @@ class Leaver:
         account = await sign_in(self.client, view.client)
         # Another machine's clock may be ahead of this one's.
         earlier = (one.sequence for one in view.status.entries if is_latest or one.commitment == own.commitment)
-        candidate = self.choice.get_candidate(ticket)
-        candidate = replace(candidate, sequence=max(candidate.sequence, find_latest_sequence(earlier) + is_latest))
+        candidate, is_new = self.choice.get_candidate(ticket), is_latest or view.has_dropped(ticket)
+        candidate = replace(candidate, sequence=max(candidate.sequence, find_latest_sequence(earlier) + is_new))
         await account.put_encrypted(
             own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private, work=work, candidate=candidate
         )

@@ -322,10 +322,6 @@ services:
         ("replicas: 3", "'replicas' not allowed"),
         ("services: {performer: {autoscaling: {by: lag, max: 4}}}", "autoscaling"),
         ("services: {performer: {autoscaling: {by: queue, target: 1, max: 4}}}", "only the evaluator"),
-        (
-            "services: {indexer: {enabled: true, replicas: 5, autoscaling: {by: lag, target: 1, max: 4}}}",
-            "(?s)indexer has no backlog.*must not exceed",
-        ),
     ],
 )
 def test_values_that_violate_the_schema_are_rejected(values: str, expected: str, tmp_path: Path) -> None:

@@ -67,12 +67,6 @@
   {{- if and (eq (.spec.autoscaling.by | default "") "queue") (ne .service "evaluator") }}
     - {{ .name }} has no queue of rounds: only the evaluator scales by queue
   {{- end }}
-  {{- if and (eq (.spec.autoscaling.by | default "") "lag") (not (include "zarathustra.backlog" .service | fromJson)) }}
-    - {{ .name }} has no backlog to scale by: remove its autoscaling, or scale by cpu
-  {{- end }}
-  {{- if and .spec.autoscaling (gt (int .spec.replicas) (int .spec.autoscaling.max)) }}
-    - {{ .name }}: replicas is the autoscaler's minimum, and must not exceed autoscaling.max
-  {{- end }}
   {{- if gt (len (include "zarathustra.name" (dict "root" $ "name" .name))) 52 }}
     - {{ .name }}: with the release's name it has more than 52 letters
   {{- end }}

@@ -76,7 +76,7 @@ spec:
   selector:
     matchLabels: {{- $selector | nindent 6 }}
 {{- end }}
-{{- $minimum := max 1 .spec.replicas }}
+{{- $minimum := max 1 (min .spec.replicas (.spec.autoscaling.max | default 1)) }}
 {{- $backlog := include "zarathustra.backlog" .service | fromJson }}
 {{- with .spec.autoscaling }}
 ---

@@ -17,7 +17,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Any, Final
 
 import aiohttp
 import psutil
@@ -173,7 +173,7 @@ async def store_project(devnet: Devnet) -> ProjectParams:
     files = {"architecture": SQUARE, "evaluator": evaluator(), "parameters": square_parameters(), "metadata": b"{}"}
     for site in devnet.sites:
         writer = Writer(site.store_url, source=MemoryStore())
-        cids = {f"{name}_cid": await writer.add(content) for name, content in files.items()}
+        cids: dict[str, Any] = {f"{name}_cid": await writer.add(content) for name, content in files.items()}
     return replace(make_params(), **cids, attempt_blocks=ATTEMPT_BLOCKS, seed_delay=4)
 
 

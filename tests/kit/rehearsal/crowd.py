@@ -55,7 +55,7 @@ class Crowd:
             await tab.get_by_role("button", name="Submit predictions").click()
             await tab.locator("#upload-text.callout").wait_for(timeout=PATIENCE_MS)
             await tab.screenshot(path=self._folder / "entered.png", full_page=True)
-            assert "you do not have to come back" in (told := await tab.inner_text("#upload-status")), told
+            assert "Your entry counts" in (told := await tab.inner_text("#upload-status")), told
             async with tab.expect_download() as started:
                 await tab.get_by_text("Download the backup", exact=True).click()
             self._note(0, parse_secret((await (await started.value).path()).read_text()))

@@ -45,7 +45,7 @@ def parse_server_url(text: str) -> URL:
         raise click.BadParameter(
             f"a TLS certificate needs a public domain name and port 443. Without TLS, pass {plain}"
         )
-    return URL(str(URL.build(scheme=scheme or "https", host=host, port=port and int(port))))
+    return URL(str(URL.build(scheme=scheme or "https", host=host, port=int(port) if port else None)))
 
 
 def create_private(address: str, parameters: Path | None, image: str, steps: Steps) -> None:

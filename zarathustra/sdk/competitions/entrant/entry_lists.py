@@ -80,7 +80,7 @@ class EntryList:
         )
 
     def _needs_author(self, entry: ListedEntry) -> bool:
-        return entry.status is EntryStatus.REGISTERED and not (entry.is_stored or self.is_over)
+        return entry.status is EntryStatus.REGISTERED and not (entry.is_stored or self.is_over or self.warnings)
 
 
 async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[ProjectId], list[str]]:

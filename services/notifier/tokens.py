@@ -36,4 +36,5 @@ class Tokens:
             return
         self._retry_at[address] = self._now_ms() + RETRY_MS
         with suppress(Retry, Invalid, TimeoutError):
-            self._known[address] = await asyncio.wait_for(self._fetch(address), TIMEOUT_S)
+            async with asyncio.timeout(TIMEOUT_S):
+                self._known[address] = await self._fetch(address)

@@ -199,7 +199,7 @@ class Relayers:
 
     async def _follow(self, relayer: _Relayer) -> None:
         number = 0
-        while True:
+        while not self._runtime.stop.is_set():
             number += 1
             before = relayer.is_up, dict(relayer.offers), relayer.projects, set(relayer.failing)
             try:

@@ -2,14 +2,18 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from typing import Any
 
 
 async def pause(stop: asyncio.Event, seconds: float) -> None:
     """Return after `seconds`, or as soon as `stop` is set."""
-    with suppress(TimeoutError):
-        await asyncio.wait_for(stop.wait(), seconds)
+    # Python 3.11's `wait_for` swallows a cancellation that arrives together with the stop.
+    stopping = asyncio.create_task(stop.wait())
+    try:
+        await asyncio.wait({stopping}, timeout=seconds)
+    finally:
+        stopping.cancel()
 
 
 @asynccontextmanager
@@ -20,8 +24,7 @@ async def watch(stop: asyncio.Event) -> AsyncIterator["asyncio.Task[bool]"]:
         yield stopping
     finally:
         stopping.cancel()
-        with suppress(asyncio.CancelledError):
-            await stopping
+        await asyncio.wait({stopping})
 
 
 async def finishes_before(stopping: "asyncio.Task[bool]", work: Coroutine[Any, Any, Any]) -> bool:

@@ -76,7 +76,7 @@ class StatusMonitor:
             await cancel_on_stop(self._repeat, self._runtime.stop)
 
     async def _repeat(self) -> None:
-        while True:
+        while not self._runtime.stop.is_set():
             try:
                 self._publish(await self._check())
                 self._failures = 0

@@ -68,3 +68,20 @@ def test_run_concurrently_completes_more_jobs_than_its_concurrency_limit() -> No
         return ended
 
     assert simulate(play()) == [1.0, 1.5, 0.2, 3.0]
+
+
+@pytest.mark.parametrize("iterations", range(5))
+async def test_pause_never_swallows_a_cancellation_that_follows_the_stop(iterations: int) -> None:
+    stop = asyncio.Event()
+
+    async def poll() -> None:
+        for _ in range(10):
+            await pause(stop, 60)
+
+    polling = asyncio.create_task(poll())
+    stop.set()
+    for _ in range(iterations):
+        await asyncio.sleep(0)
+    polling.cancel()
+    await asyncio.wait({polling})
+    assert polling.cancelled()

@@ -281,7 +281,8 @@ class HttpRpc(Rpc):
     async def _wait_for_heads(self) -> None:
         if self._watch is not None and not self._has_heads.is_set():
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._has_heads.wait(), min(FIRST_HEADS_S, self._timeout_s))
+                async with asyncio.timeout(min(FIRST_HEADS_S, self._timeout_s)):
+                    await self._has_heads.wait()
 
     # ---- requests to one endpoint
 

@@ -3,11 +3,11 @@
 from dataclasses import dataclass
 
 from zarathustra.chain import abi
-from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import OperatorRecord
-from zarathustra.core.types import BlockNumber, OperatorId, SetVersion
+from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion
 
 
 @dataclass(frozen=True)
@@ -58,3 +58,9 @@ async def fetch_standing(rpc: Rpc, deployment: Deployment, signing_address: Oper
         settlements=settlements,
         claimed=min(cursors),
     )
+
+
+async def fetch_is_admitted(rpc: Rpc, deployment: Deployment, account: Address) -> bool:
+    """Return whether an account may register an operator while registration is closed."""
+    view = ViewCall(deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (account,))
+    return bool(view.parse(await fetch_view(rpc, view))[0])

@@ -4,15 +4,13 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
-from zarathustra.chain import abi
-from zarathustra.chain.calls import ViewCall, fetch_view
 from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, load_record
 from zarathustra.chain.deployments.factory import Step
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.flights import Transaction
-from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.standing import fetch_is_admitted, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import EXACT, FLOAT32
@@ -72,7 +70,6 @@ async def admit_account(client: Client, account: Address, balance: Wei, *, as_op
     reader = client.reader
     if (held := await reader.market.fetch_balance(account)) < balance:
         await client.sender.send(Transaction(account, b"", Wei(balance - held)))
-    admitted = ViewCall(reader.deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (account,))
-    if as_operator and not admitted.parse(await fetch_view(reader.rpc, admitted))[0]:
+    if as_operator and not await fetch_is_admitted(reader.rpc, reader.deployment, account):
         await client.governance.admit(account)
     return max(held, balance)

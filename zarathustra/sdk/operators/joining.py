@@ -4,15 +4,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-from zarathustra.chain import abi
-from zarathustra.chain.calls import ViewCall, fetch_view
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.governing.administration import STAKE, fetch_settings
-from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.standing import fetch_is_admitted, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core import gas_costs
@@ -98,8 +96,7 @@ async def _fetch_registration_blockers(reader: Reader, record: DeploymentRecord,
     closures = {"pause": "wait until the network is no longer paused"} if settings.is_paused else {}
     if STAKE in settings.stopped_deposits:
         closures["deposits"] = "wait until the guardian resumes deposits"
-    admitted = ViewCall(reader.deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (owner,))
-    if not settings.is_registration_open and not admitted.parse(await fetch_view(reader.rpc, admitted))[0]:
+    if not settings.is_registration_open and not await fetch_is_admitted(reader.rpc, reader.deployment, owner):
         closures["admission"] = f"ask the administrators to run `zarathustra admin admit {format_address(owner)}`"
     return closures
 

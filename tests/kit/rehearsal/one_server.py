@@ -6,6 +6,7 @@ is the number of times that every process is killed. Like `journey`, a second ru
 
 import asyncio
 import json
+import re
 import shlex
 import shutil
 import sys
@@ -26,6 +27,7 @@ from tests.kit.rehearsal.outages import Outages
 from tests.kit.rehearsal.servers import Containers, Processes
 from tests.kit.rehearsal.terminal import type_command
 from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.running import read
 from zarathustra.core.competition import Phase
 from zarathustra.sdk.administration.private_network import PRESET, PrivateFolder
@@ -62,7 +64,7 @@ class OneServer:
                 run_once(self.folder, event.__name__, event)
             run_once(self.folder, f"{number}-{role}", partial(self._follow, role, command, shown))
         assert not before, "the page has lost a command"
-        for event in (self.check_visitors, self.pass_claim_period, self.check_money, self.add_an_operator):
+        for event in (self.check_visitors, self.pass_claim_period, self.check_money, self.add_and_eject_an_operator):
             run_once(self.folder, event.__name__, event)
         assert self.outages.count_kills() >= sum(self.kills.values())
         assert not (wrong := [file.read_text() for file in self.folder.glob("*/not-printed")]), wrong
@@ -132,10 +134,15 @@ class OneServer:
         standing = self._read(lambda reader: fetch_standing(reader.rpc, reader.deployment, operator))
         assert standing.record.stake == 1_000 * 10**18
 
-    def add_an_operator(self) -> None:
+    def add_and_eject_an_operator(self) -> None:
         type_command(self._fill_in("zarathustra network admit ml.example.org 0xHOST --operator"), self.folder / "spare")
         printed = type_command(f"zarathustra operator init --network {self.url} --private", self.folder / "host")
         assert "registered      with 1 ETH" in printed
+        operator = read_address(next((self.folder / "host").rglob("signing.json")))
+        (eject,) = re.findall("`(zarathustra admin eject .*?)`", PAGE)
+        type_command(f"cd {HOST} && {eject.replace('OPERATOR', f'0x{operator.hex()}')}", self.folder / "spare")
+        standing = self._read(lambda reader: fetch_standing(reader.rpc, reader.deployment, operator))
+        assert standing.record.status is OperatorStatus.EJECTED
 
     @property
     def _website(self) -> PrivateFolder:

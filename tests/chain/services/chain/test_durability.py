@@ -1,5 +1,6 @@
 """Tests that the private chain keeps every block that it has shown, on a real geth."""
 
+import asyncio
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -10,6 +11,7 @@ from aiohttp import test_utils, web
 
 from devnet.parts.geth import find_geth
 from services.chain.handlers import RpcHandler
+from services.chain.journal import Document
 from services.chain.producer import DATABASE_FOLDER, JOURNAL_FILE, Producer, open_producer
 from services.chain.settings import Settings
 from tests.kit.chain.geth import skip_without_geth
@@ -75,6 +77,31 @@ async def test_blocks_survive_a_kill_lost_writes_and_a_corrupt_database(settings
             shown = await fetch_head(producer.rpc)
             kill_geth(settings)
         damage()
+
+
+@pytest.mark.parametrize("is_written", [False, True])
+async def test_block_is_hidden_until_it_is_synced_and_a_kill_then_is_harmless(settings: Settings, is_written) -> None:
+    def append_and_crash(number: int, block: Document) -> None:
+        if is_written:
+            append(number, block)
+            assert not journal._database.in_transaction
+            assert journal._database.execute("PRAGMA synchronous").fetchone()[0] >= 2  # FULL: each commit calls fsync
+        assert asyncio.run(producer.rpc.call("eth_getBlockByNumber", hex(number), False)) is None
+        assert asyncio.run(fetch_head(producer.rpc)) == shown
+        kill_geth(settings)
+        raise InterruptedError
+
+    async with open_producer(settings) as producer:
+        await pay(producer, 0)
+        shown, journal = await fetch_head(producer.rpc), producer._journal
+        append, journal.append = journal.append, append_and_crash
+        with pytest.raises(InterruptedError):
+            await producer.produce(0)
+    (marker := settings.data_dir / DATABASE_FOLDER / "not-rebuilt").touch()
+    async with open_producer(settings) as producer:
+        assert (await fetch_head(producer.rpc)).number == shown.number + is_written
+        await pay(producer, 1)
+    assert marker.exists()
 
 
 async def test_block_that_cannot_be_written_is_never_shown(settings: Settings) -> None:

@@ -42,33 +42,55 @@ class RpcHandler:
     async def _on_request(self, request: web.Request) -> web.Response:
         try:
             async with asyncio.timeout(REQUEST_SECONDS):
-                return web.Response(body=await self._forward(request), content_type="application/json", headers=CORS)
+                return await self._forward(request)
         except Invalid as error:
             return _build_error(find_status(error), error.message)
-        except (Retry, TimeoutError):
+        except (Retry, TimeoutError, ConnectionError):
             return _build_error(HTTPStatus.SERVICE_UNAVAILABLE, "the node is busy or restarting")
 
-    async def _forward(self, request: web.Request) -> bytes:
+    async def _forward(self, request: web.Request) -> web.Response:
         if self._header not in request.headers:
-            return await self._geth.exchange(filter_request(await read_within(REQUEST_SECONDS, request.read)))
+            calls = filter_request(await read_within(REQUEST_SECONDS, request.read))
+            return await _respond(request, await self._geth.exchange(calls))
         with self._waiting.hold(visitor := name_client(request, self._header)):
             body = await read_within(REQUEST_SECONDS, request.read)
             async with self._turns.setdefault(visitor, asyncio.Lock()):
                 calls = filter_request(body)
                 if isinstance(calls, list):
-                    return b"[" + await self._run_calls(visitor, calls) + b"]"
-                return await self._run_calls(visitor, [calls])
+                    return await _respond(request, b"[" + await self._run_calls(visitor, calls) + b"]")
+                return await _respond(request, await self._run_calls(visitor, [calls]))
 
     async def _run_calls(self, visitor: str, calls: list[Request]) -> bytes:
         """Run a visitor's calls one at a time, because geth limits neither the time nor the memory of a batch."""
         self._calls.take(visitor, len(calls))
         responses = []
         for call in calls:
-            async with self._slots:
-                responses.append(await self._geth.exchange(call))
+            responses.append(await self._run_call(call))
             if sum(map(len, responses)) > MAX_RESPONSE_BYTES:
                 raise Invalid(Reason.OVERSIZE, "the response is too large: ask for fewer blocks or calls")
         return b",".join(responses)
+
+    async def _run_call(self, call: Request) -> bytes:
+        """Run a call in a slot. Even after a timeout, it keeps the slot until geth is done, because geth works on."""
+        async with self._slots:
+            running = asyncio.create_task(self._geth.exchange(call))
+            try:
+                return await asyncio.shield(running)
+            finally:
+                await asyncio.gather(running, return_exceptions=True)
+
+
+async def _respond(request: web.Request, body: bytes) -> web.Response:
+    """Send a response within the caller's turn and time limit, so that unread ones cannot fill the memory."""
+    response = web.Response(body=body, content_type="application/json", headers=CORS)
+    try:
+        await response.prepare(request)
+        await response.write_eof()
+    except asyncio.CancelledError:
+        if request.transport is not None:
+            request.transport.abort()
+        raise
+    return response
 
 
 async def _on_preflight(_request: web.Request) -> web.Response:

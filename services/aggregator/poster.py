@@ -37,7 +37,7 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_MET: Final = 10_000  # bounded, because anyone can replay our old records
-SPARE_BLOCKS: Final = 8  # a certificate that expires sooner does not wait for a batch
+SPARE_BLOCKS: Final = 4  # for a takeover to be mined; waiting for a batch can cost us our turn
 
 
 @dataclass(frozen=True)
@@ -127,8 +127,9 @@ class Poster:
         if not may_certify(task, vote, _next_block(head)):
             return task
         is_burst, self._arrived_at = self._arrived_at == first, first
-        if is_burst and may_certify(task, vote, BlockNumber(head + SPARE_BLOCKS)):
+        if is_burst and may_certify(task, vote, BlockNumber(head + self._takeover_blocks + SPARE_BLOCKS)):
             head = await clock.wait_for_next(after=head)
+        # Unlike `is_turn_of`, this reads the rotation once, and not at each block for each waiting certificate.
         members, turn_blocks = await asyncio.gather(
             reader.fetch_operator_set(task.set_version), reader.fetch_turn_blocks()
         )

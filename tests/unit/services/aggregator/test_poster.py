@@ -228,6 +228,25 @@ async def test_certificate_near_its_deadline_waits_for_no_batch(
     assert sender.posted == [CERTIFICATE]
 
 
+async def test_burst_does_not_give_up_our_turn_if_the_takeover_would_come_too_late(
+    poster: Poster, sender: FakeSender, driver: ChainDriver
+) -> None:
+    poster._takeover_blocks = 10  # the default
+    head = TASK.deadline - 9
+    driver.chain.turn_blocks = head + 2  # our turn ends with the next block
+    await driver.mine_to(head)
+    sender.refusal = REVERTED
+    await post(poster)
+    sender.refusal = None
+    posting = asyncio.create_task(post(poster))
+    await until_read(driver.chain, 3)
+    for block in range(head, TASK.deadline + 2):
+        await let_others_run()
+        await driver.mine_to(block + 1)
+    await posting
+    assert sender.posted == [CERTIFICATE]
+
+
 async def test_certificate_redelivered_after_a_crash_reports_the_on_chain_result(
     poster: Poster, chain: FakeChain, sender: FakeSender
 ) -> None:

@@ -119,7 +119,7 @@ class Relayers:
         return next((one.public_url for one in self._relayers if one.is_up), "")
 
     def get_accounts(self) -> dict[str, Address | None]:
-        """Return each relayer's account by its public URL; None for a relayer that does not respond."""
+        """Return each relayer's account by its public URL; None for a relayer that is down or not ready."""
         return {one.public_url: None if one.is_up is False else one.account for one in self._relayers}
 
     def get_name(self, account: str) -> str:
@@ -216,7 +216,7 @@ class Relayers:
     async def _poll(self, relayer: _Relayer, number: int) -> None:
         """Copy the names, and the competitions whose turn it is. Raises Retry or Invalid if the relayer fails."""
         info = await relayer.client.fetch_info()
-        relayer.account = info.address
+        relayer.account = info.address if info.is_ready else None
         relayer.projects, digests = frozenset(info.projects), Digests(relayer.client.deployment, info.address)
         query = select_projects().where(projects.c.host.is_not(None)).order_by(projects.c.project_id.desc())
         async with self._database.read() as connection:

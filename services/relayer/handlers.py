@@ -116,9 +116,9 @@ class Api:
         context = self._context
         projects = tuple(row[0] for row in context.database.read("SELECT project FROM competitions ORDER BY project"))
         has_email = self._relayer.subscriptions.has_email
-        return _respond(
-            RelayerInfo(context.wallet.address, context.chain.deployment.chain_id, has_email, projects, PROTOCOL)
-        )
+        is_ready = not (context.runtime.health.get_unmet_conditions() or context.rounds.is_head_stale)
+        address, chain_id = context.wallet.address, context.chain.deployment.chain_id
+        return _respond(RelayerInfo(address, chain_id, has_email, projects, PROTOCOL, is_ready))
 
     async def on_offer(self, request: web.Request) -> web.Response:
         if _accepts_stale(request):

@@ -24,6 +24,7 @@ from zarathustra.system.loop_clock import get_time
 MIN_POLL_SECONDS: Final = 0.01
 AWAKE_SECONDS: Final = 180  # longer than a registration's confirmations
 MAX_WAIT_SECONDS: Final = 600  # of the chain's time; balances, gas prices and tokens change without an event of ours
+MAX_HEAD_SECONDS: Final = 600  # as in the portal's check of its own node
 DEADLINE_DIVISOR: Final = 8  # a wait takes at most this fraction of the time to a deadline
 CLOSED_SECONDS: Final = 3_600  # between reads of a closed competition, which only a dispute can change
 QUEUED: Final = "SELECT 1 FROM entries WHERE state = 'queued' UNION ALL SELECT 1 FROM choices WHERE state = 'queued'"
@@ -74,6 +75,11 @@ class Rounds:
         self._database = database
         self._runtime = runtime
         self._latest: Header | None = None
+
+    @property
+    def is_head_stale(self) -> bool:
+        """Whether the node has stopped following the chain, so that deadlines would pass unnoticed."""
+        return self._latest is not None and self._runtime.now_ms() / 1_000 > self._latest.timestamp_s + MAX_HEAD_SECONDS
 
     async def run(self) -> None:
         """Start rounds until cancelled."""

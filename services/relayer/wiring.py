@@ -77,8 +77,12 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         send_mail = await open_mail(settings.mail_url) if settings.mail_url else None
         clients = Clients(artefacts, evaluator.evaluate, partial(upload_model, pool, settings), send_mail)
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))
-        # The evaluator is not probed: without it, the relayer can still register entries and keep its leaderboards.
-        probes = {"chain": Probe(relayer.context.rounds.clock.probe, Reason.RPC_UNREACHABLE)}
+        # Without the evaluator, the relayer can still register entries and keep its leaderboards.
+        runtime.health.tolerate(Reason.EVALUATOR_UNREACHABLE.code)
+        probes = {
+            "chain": Probe(relayer.context.rounds.clock.probe, Reason.RPC_UNREACHABLE),
+            "evaluator": Probe(evaluator.probe, Reason.EVALUATOR_UNREACHABLE),
+        }
         jobs = {**relayer.build_jobs(), "probes": lambda: run_probe_loop(probes, runtime)}
         routes, limit = Api(relayer).build_routes(), compute_max_connections()
         await serve(

@@ -12,7 +12,7 @@ import pytest
 
 from devnet.parts.provider import compute_credits
 from services.relayer.reminders import REORG_BLOCKS
-from services.relayer.rounds import AWAKE_SECONDS, MAX_WAIT_SECONDS
+from services.relayer.rounds import AWAKE_SECONDS, MAX_HEAD_SECONDS, MAX_WAIT_SECONDS
 from tests.kit.free_entry.chain import Chain, Network, open_network
 from tests.kit.free_entry.contest import PROJECT, Contest
 from tests.kit.free_entry.entrants import Entrants
@@ -165,6 +165,14 @@ async def test_entrant_gets_a_current_offer_while_the_portal_gets_a_cached_one(w
     await world.chain.fund(world.site.address, 0)
     assert (await replace(world.site.client, accepts_stale=True).fetch_offer(PROJECT)).registers
     assert not (await world.site.client.fetch_offer(PROJECT)).registers
+
+
+@in_world
+async def test_relayer_whose_node_has_stopped_says_that_it_is_not_ready(world: World) -> None:
+    await asyncio.sleep(2 * MAX_HEAD_SECONDS)
+    assert not (await world.site.client.fetch_info()).is_ready
+    await world.wait(REACTION_SECONDS)
+    assert (await world.site.client.fetch_info()).is_ready
 
 
 @in_world

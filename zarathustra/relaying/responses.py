@@ -22,6 +22,7 @@ class RelayerInfo:
     has_email: bool
     projects: tuple[ProjectId, ...]
     protocol: int = 1
+    is_ready: bool = True  # False while its RPC node or evaluator fails, so that it could not claim a prize
 
 
 @dataclass(frozen=True)

@@ -64,13 +64,13 @@ def check_gas(verdicts: int, price: Wei) -> StatusCheck:
 
 
 def check_relayers(relayers: Mapping[str, RelayerFunds | None]) -> StatusCheck:
-    """Judge the relayers by each URL's funds, which are None if it does not respond."""
+    """Judge the relayers by each URL's funds, which are None if it is down or not ready."""
     if not relayers:
         return StatusCheck("relayers", OK, "The network has no relayer, so entrants pay their own gas.")
     details = tuple(
         f"{url} has {funds.balances}, with gas for {_count(funds.winners, 'winner')}."
         if funds
-        else f"{url} does not respond."
+        else f"{url} does not respond, or waits for its RPC node or evaluator."
         for url, funds in relayers.items()
     )
     winners = [funds.winners if funds else 0 for funds in relayers.values()]

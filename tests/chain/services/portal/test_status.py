@@ -77,6 +77,10 @@ async def test_status_follows_each_fault_and_its_repair(market, tmp_path, monkey
             await store_tip(connection, Header(9, bytes(32), bytes(32), int(time.time())))
         await expect(site, 200)
 
+        info = relayer.responses["relayer"]
+        relayer.responses["relayer"] = replace(info, is_ready=False)
+        await expect(site, 503, relayers="failing")
+        relayer.responses["relayer"] = info
         await set_balances(1_000, *OPERATORS)
         await expect(site, 503, gas="failing")
         await set_balances(10**18, OPERATORS[2])

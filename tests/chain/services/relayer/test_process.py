@@ -156,4 +156,7 @@ async def test_restarted_relayer_resumes_its_downloads_and_closes_idle_connectio
             with suppress(ConnectionError):
                 writer.write(b"HEAD /v1/relayer HTTP/1.1\r\nHost: test\r\n\r\n")
                 assert await within(idle.read(1)) == b""
+        await until(lambda: runtime.health.is_ready)  # it takes entries without its evaluator, but could not claim
+        assert runtime.health.get_unmet_conditions().keys() == {"evaluator"}
+        assert not (await account.client.fetch_info()).is_ready
         runtime.stop.set()

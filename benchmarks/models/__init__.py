@@ -1,1 +1,1 @@
-"""Benchmarks of model evaluation: its time and memory, its determinism, and its statistical error rates."""
+"""Benchmarks of model evaluation: its time and memory, and its statistical error rates."""

@@ -15,18 +15,21 @@ Other networks publish no figures, so the printed ones are derived:
 
 import asyncio
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Final
 
-from benchmarks.gas_market import Cost, Market, fetch_attestation_gas, open_contributor, open_market
 from devnet.parts.anvil import Anvil
 from devnet.parts.chain import DevelopmentChain
 from devnet.parts.geth import Geth, GethError, find_geth
-from zarathustra.core.types import Micro, SubmissionIndex
+from tests.kit.chain.gas_market import (
+    Cost,
+    Settled,
+    open_market,
+    settle_project,
+)
+from zarathustra.core.types import Micro
 from zarathustra.telemetry.log import configure_logging
 
 CASES: Final = ((3, 3), (67, 100), (85, 128), (128, 128))  # signers and operators, in the order of growing sets
-GAIN: Final = Micro(20_000)
 TOGETHER: Final = 4  # certificates in one transaction
 
 # EigenLayer: a pairing of two pairs and two multiplications on BN254, five words about the quorum, three contracts;
@@ -38,16 +41,6 @@ OTHENTIC: Final = {(67, 100): "1.5 to 2 million"}
 # The prices of EIP-2537 for one signature over one message: e(key, H(message)) = e(generator, signature), and H.
 BLS12_381_PAIRING: Final = 37_700 + 2 * 32_600
 BLS12_381_HASH: Final = 2 * 23_800 + 600  # two maps to the curve, and their sum
-
-
-@dataclass(frozen=True)
-class Settled:
-    """The gas of one project's settlements. `attestation` is the last one's execution without the market, if known."""
-
-    baseline: Cost
-    first: Cost
-    later: Cost
-    attestation: int | None
 
 
 async def measure(title: str, chain: DevelopmentChain) -> None:
@@ -71,20 +64,6 @@ async def measure(title: str, chain: DevelopmentChain) -> None:
     for name, cost in single.items():
         print(f"{name:<36} {cost.gas:>10,} {cost.new_slots:>10}")
     print_settlements(settled)
-
-
-async def settle_project(market: Market, signers: int, single: dict[str, Cost]) -> Settled:
-    """Settle a new project's baseline and two improvements, and record the other transactions' gas in `single`."""
-    project_id, single["createProject, with its first task"] = await market.create_project()
-    baseline = await market.settle(signers, gain=Micro(0))
-    improved = []
-    async with open_contributor(market, project_id) as contributor:
-        for index in map(SubmissionIndex, (1, 2)):
-            single["commit"] = await contributor.commit()
-            single["reveal, which opens the task"] = await contributor.reveal(index)
-            improved.append(await market.settle(signers, gain=GAIN))
-    attestation = await fetch_attestation_gas(market.rpc) if isinstance(market.chain, Anvil) else None
-    return Settled(baseline, improved[0], improved[1], attestation)
 
 
 def print_settlements(settled: Mapping[tuple[int, int], Settled]) -> None:

@@ -28,7 +28,7 @@ from threadpoolctl import threadpool_limits
 from xgboost import XGBClassifier
 
 from benchmarks.engine.avx2 import repeat_with_avx2
-from benchmarks.engine.customers import CATEGORIES, TARGET, build_boosters, generate_customers
+from tests.kit.customers import CATEGORIES, TARGET, build_boosters, generate_customers
 from tools.paths import ROOT
 from zarathustra.converters import import_model
 from zarathustra.formats.architecture import Input

@@ -21,7 +21,7 @@ import pyarrow as pa
 from pyarrow import csv
 
 from benchmarks.competitions.large_table import MEASURED
-from benchmarks.engine.customers import CATEGORIES, TARGET, fit_blend, generate_customers
+from tests.kit.customers import CATEGORIES, TARGET, fit_blend, generate_customers
 from zarathustra import load_predictor
 from zarathustra.converters import import_model
 from zarathustra.datasets.sources import load_fitted_rows

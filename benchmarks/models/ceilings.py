@@ -18,9 +18,9 @@ from typing import Final
 import numpy as np
 from safetensors.numpy import save
 
-from benchmarks.models.extremes import convolve, grow
-from benchmarks.models.hostile import OPS, Fields, Model, build_model
-from benchmarks.models.weights import build_file
+from tests.kit.graphs.extremes import convolve, grow, keep_slices, node
+from tests.kit.graphs.hostile import OPS, Fields, Model, build_model
+from tests.kit.graphs.weights import build_file
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.types import Ppm, Seed
@@ -39,23 +39,11 @@ ROWS: Final = 128  # they fill a data file
 MAX_SIZE: Final = 2048  # of the number that a graph grows with
 
 
-def node(name: str, op: str, *sources: str, **arguments: object) -> Fields:
-    return {"id": name, "op": op, "in": list(sources), "args": arguments}
-
-
 def share(count: int, width: int, op: str, arguments: Fields, *, rank: int = 1) -> list[Fields]:
     """Return a chain of nodes that all use the first one's tensors."""
     nodes = [node("r", "Reshape", "one", shape=[1] * rank), node("h0", "Expand", "r", shape=[width, 1, 1][:rank])]
     nodes += [node(f"h{n + 1}", op, f"h{n}", **arguments) | ({"weights": "h1"} if n else {}) for n in range(count)]
     return nodes
-
-
-def keep_slices(count: int) -> list[Fields]:
-    nodes = [node("wide", "Expand", "one", shape=[16_384]), node("s0", "Slice", "wide", stop=1)]
-    for n in range(count):
-        nodes += [node(f"r{n}", "ReLU", "wide"), node(f"s{n + 1}", "Slice", f"r{n}", stop=1)]
-    sums = [node(f"t{n + 1}", "Add", f"t{n}" if n else "s0", f"s{n + 1}") for n in range(count)]
-    return nodes + sums
 
 
 def normalize(count: int) -> list[Fields]:

@@ -21,7 +21,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from benchmarks.models.corners import build_corners
+from tests.kit.graphs.corners import build_corners
 from zarathustra.formats.architecture import CPU, EXACT, FLOAT32, Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.engines import build_graph

@@ -12,37 +12,36 @@ evaluations of a row: from how many are promoted, and up to which number of earl
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from decimal import Decimal
-from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
+from tests.kit.promotion import (
+    ERROR_RATES,
+    LOSS_RANGE,
+    MEAN_LOSS,
+    ROUNDS,
+    SAMPLES,
+    Losses,
+    bound,
+    build_run,
+    draw_errors,
+    earn,
+)
 from zarathustra.core.project import RewardRule
-from zarathustra.core.promotion import LEVEL, ModelRun, compute_gain, mean_score
-from zarathustra.core.types import Micro, Ppm
-from zarathustra.scoring.metrics import join_rounds, score_round
-from zarathustra.sdk.projects.definition import Terms
+from zarathustra.core.promotion import LEVEL, ModelRun, mean_score
 from zarathustra.sdk.projects.folder import load_terms
-from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
 from zarathustra.sdk.templates.folders import SCAFFOLD
 
-ROUNDS, SAMPLES = 32, 1024
 TRIES = 100_000
 EVALUATIONS = 1_000
 POWER_RUNS = 400
 JUNK_ENTRIES = (0, 16, 89, 10_000)
 SLICING_RUNS = 20
-ERROR_RATES = (0.10, 0.05)  # of the first champion, and of the contributor's best model
-ALPHA_PPM = Ppm(10_000)
 MIN_GAIN = 20  # micro: ten times the usual tolerance
-LOSS_RANGE = 16.0
-MEAN_LOSS = 0.01
 EPSILON = 0.01
 
-Losses = NDArray[np.float64]  # rounds × samples
 Draw = Callable[[np.random.Generator], tuple[Losses, Losses]]  # of the champion and the challenger
 
 
@@ -89,20 +88,6 @@ def show_slicing(random: np.random.Generator) -> None:
     for slices in (1, 2, 5, 10, 20):
         earned = [np.mean([earn(random, terms, slices) for _ in range(SLICING_RUNS)]) for terms in (fixed, linear)]
         print(f"{slices:<8}{earned[0] / fixed.max_reward:20.1f}{earned[1] / full:26.0%}")
-
-
-def earn(random: np.random.Generator, terms: Terms, slices: int) -> float:
-    """Return the rewards for one gain in equal slices. Each only corrects errors: the best case for slicing."""
-    earned = 0.0
-    for k, rates in enumerate(pairwise(np.linspace(*ERROR_RATES, slices + 1))):
-        draws = random.random((ROUNDS, SAMPLES))
-        old, new = (build_run((draws < rate).astype(np.float64)) for rate in rates)
-        earned += compute_reward(terms, bound(old, new, k, LEVEL))
-    return earned
-
-
-def bound(old: ModelRun, new: ModelRun, k: int, level: Decimal | None) -> Micro:
-    return compute_gain(old, new, k=k, alpha_ppm=ALPHA_PPM, level=level).lower_bound
 
 
 def judge(champion: Losses, challenger: Losses) -> Verdict:
@@ -154,20 +139,6 @@ def fool_higher_score(verdicts: Sequence[Verdict]) -> float:
 
 def fool_epsilon(verdicts: Sequence[Verdict]) -> float:
     return float(1 - (1 - np.mean([verdict.is_smaller_by_epsilon for verdict in verdicts])) ** TRIES)
-
-
-def build_run(losses: Losses) -> ModelRun:
-    """Return the run of a model whose absolute errors are `losses`."""
-    targets = np.zeros((SAMPLES, 1))
-    rounds = [score_round("mae", each[:, None], targets, loss_range=LOSS_RANGE) for each in losses]
-    return join_rounds(rounds, SAMPLES)
-
-
-def draw_errors(random: np.random.Generator, gain: float = 0.0) -> tuple[Losses, Losses]:
-    """Sample correlated squared normal errors for two models; the challenger's are smaller by `gain`."""
-    common, own, other = random.standard_normal((3, ROUNDS, SAMPLES))
-    old, new = ((0.8**0.5 * common + 0.2**0.5 * one) ** 2 for one in (own, other))
-    return MEAN_LOSS * old, MEAN_LOSS * (1 - gain) * new
 
 
 def draw_skewed(random: np.random.Generator) -> tuple[Losses, Losses]:

@@ -11,9 +11,9 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from benchmarks.models.extremes import build_extremes
-from benchmarks.models.hostile import OPS, Model, build_model
-from benchmarks.models.search import draw_case
+from tests.kit.graphs.extremes import build_extremes
+from tests.kit.graphs.hostile import OPS, Model, build_model
+from tests.kit.graphs.search import draw_case
 from zarathustra.formats.nodes import Input
 
 GOLDEN_FILE = Path(__file__).parent / "prices.json"

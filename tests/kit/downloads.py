@@ -48,7 +48,7 @@ def hub() -> Iterator[None]:
 @pytest.fixture(scope="session")
 def emulated_arm() -> None:
     """Install an ARM emulator with its own Python."""
-    from benchmarks.exact import arm
+    from tests.kit.scoring import arm
 
     if not arm.is_installed():
         if shutil.which("micromamba") is None:

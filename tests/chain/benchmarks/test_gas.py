@@ -1,8 +1,7 @@
 """Limits the new storage slots that each contract call may fill, because they dominate its gas cost."""
 
-from benchmarks.gas import settle_project
-from benchmarks.gas_market import Cost, open_market
 from devnet.parts.anvil import Anvil
+from tests.kit.chain.gas_market import Cost, open_market, settle_project
 
 OPERATORS = 3
 MOST_NEW_SLOTS = {

@@ -1,6 +1,6 @@
 import pytest
 
-from benchmarks.exact.arm import compare
+from tests.kit.scoring.arm import compare
 
 
 @pytest.mark.usefixtures("emulated_arm")

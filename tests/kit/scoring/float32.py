@@ -14,7 +14,7 @@ from pathlib import Path
 import numpy as np
 from numpy.lib.array_utils import byte_bounds
 
-from benchmarks.exact.networks import Family, build_network
+from tests.kit.graphs.networks import Family, build_network
 from tests.kit.paths import ROOT
 from tests.kit.scoring.forests import draw_forest, plan_forest, walk_forest
 from tests.kit.scoring.fused_graphs import build_fused_graph

@@ -7,8 +7,8 @@ from typing import Any
 
 import numpy as np
 
-from benchmarks.exact.cases import draw
-from benchmarks.exact.networks import VALUES
+from tests.kit.graphs.cases import draw
+from tests.kit.graphs.networks import VALUES
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, Architecture, build_architecture
 from zarathustra.formats.evaluators.evaluator import Samples

@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from benchmarks.exact.cases import SAMPLES, digest_cases, digest_outputs
-from benchmarks.exact.networks import Family, build_network
+from tests.kit.graphs.cases import SAMPLES, digest_cases, digest_outputs
+from tests.kit.graphs.networks import Family, build_network
 from tests.kit.paths import ROOT
 from zarathustra.legacy.exact_engine.graph import Graph
 
@@ -27,7 +27,7 @@ def digests() -> dict[str, str]:
 def test_ops_are_bit_identical_across_kernels_and_thread_counts(
     digests: dict[str, str], environment: dict[str, str]
 ) -> None:
-    command = [sys.executable, "-m", "benchmarks.exact.cases"]
+    command = [sys.executable, "-m", "tests.kit.graphs.cases"]
     run = subprocess.run(  # noqa: S603
         command, env=os.environ | environment, cwd=ROOT, capture_output=True, text=True, check=True
     )

@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks.exact import arm
+from tests.kit.scoring import arm
 from tests.kit.scoring.float32 import FORESTS, digest_in_subprocess, digest_network
 from tests.kit.sizes import NIGHTLY_NETWORKS
 from tools.kernels import LIBRARIES

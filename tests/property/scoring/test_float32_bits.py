@@ -8,7 +8,7 @@ import json
 import numpy as np
 import pytest
 
-from benchmarks.exact.networks import SPECIALS, build_network
+from tests.kit.graphs.networks import SPECIALS, build_network
 from tests.kit.scoring.float32 import FAMILIES, SAMPLES, WIDE_TILES, compute_bits, digest_network
 from tests.kit.scoring.fused_graphs import RULES
 from tests.kit.sizes import on_random_networks

@@ -5,9 +5,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from benchmarks.exact.cases import KINDS, build_architecture, draw
-from benchmarks.exact.networks import SPECIALS, Family, build_network
-from benchmarks.models.corners import Case
+from tests.kit.graphs.cases import KINDS, build_architecture, draw
+from tests.kit.graphs.corners import Case
+from tests.kit.graphs.networks import SPECIALS, Family, build_network
 from tests.kit.scoring.float32 import FAMILIES, SAMPLES, compute_bits
 from tests.kit.sizes import on_random_networks
 from zarathustra.formats.architecture import FLOAT32, Architecture

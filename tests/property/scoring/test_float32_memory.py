@@ -7,7 +7,7 @@ from unittest.mock import patch
 import numpy as np
 import pytest
 
-from benchmarks.exact.networks import build_network
+from tests.kit.graphs.networks import build_network
 from tests.kit.scoring.float32 import FAMILIES
 from tests.kit.scoring.fused_graphs import RULES, build_fused_graph
 from tests.kit.sizes import on_random_networks

@@ -11,7 +11,7 @@ import onnx
 import pytest
 from onnxruntime import InferenceSession
 
-from benchmarks.models.extremes import build_chain
+from tests.kit.graphs.extremes import build_chain
 from tests.kit.scoring.forests import draw_forest, parse_forest, plan_forest, predict_plainly, run_forest, walk_forest
 from tests.kit.sizes import on_random_networks
 from zarathustra.converters.graph.forests import Tree, below, encode_forest

@@ -10,7 +10,7 @@ import pytest
 from catboost import CatBoostClassifier, CatBoostRegressor
 from xgboost import XGBClassifier, XGBRegressor
 
-from benchmarks.engine.customers import CATEGORIES, TARGET, fit_blend, generate_customers
+from tests.kit.customers import CATEGORIES, TARGET, fit_blend, generate_customers
 from tests.kit.diamonds import TABLES, TARGETS, TEXTS, X, assert_same, convert, fit
 from tests.kit.onnx_models import build_project, predict
 from zarathustra.converters import import_model

@@ -4,10 +4,10 @@ import numpy as np
 import pytest
 from onnxruntime import InferenceSession
 
-from benchmarks.engine.families import FAMILIES
-from benchmarks.engine.imported import export_model
 from tests.kit.onnx_models import predict
 from tests.kit.sizes import slow_except
+from tests.kit.torch_models.exports import export_model
+from tests.kit.torch_models.families import FAMILIES
 
 QUICK = ("LSTM-2-layers", "TCN", "WaveNet", "EEGNet", "MoE")
 

@@ -19,8 +19,8 @@ from sklearn.preprocessing import OneHotEncoder, StandardScaler
 from sklearn.svm import SVC
 from torch import Tensor, nn
 
-from benchmarks.exact.cases import CASES, KINDS, build_architecture, draw
-from benchmarks.models.corners import Case
+from tests.kit.graphs.cases import CASES, KINDS, build_architecture, draw
+from tests.kit.graphs.corners import Case
 from tests.kit.onnx_models import build_project, compute, predict
 from tests.kit.sizes import slow_except
 from zarathustra.converters import import_model

@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks.models.corners import build_corners
+from tests.kit.graphs.corners import build_corners
 from zarathustra.formats.architecture import CPU, EXACT
 from zarathustra.formats.ops.operations import OPERATIONS
 

@@ -7,11 +7,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from benchmarks.models.ceilings import keep_slices
-from benchmarks.models.extremes import EXTREMES, build_chain
-from benchmarks.models.hostile import OPS, Genes, build_model
-from benchmarks.models.search import Case, draw_case, measure_bytes
-from benchmarks.models.weights import build_file
+from tests.kit.graphs.extremes import EXTREMES, build_chain, keep_slices
+from tests.kit.graphs.hostile import OPS, Genes, build_model
+from tests.kit.graphs.search import Case, draw_case, measure_bytes
+from tests.kit.graphs.weights import build_file
 from tests.kit.scoring.artefacts import node
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, FORMAT, Architecture, parse_architecture

@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from benchmarks.exact.cases import encode
+from tests.kit.graphs.cases import encode
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.legacy.exact_engine.graph import Graph

@@ -5,8 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from benchmarks.exact.cases import CASES, WIDE, build_architecture, draw
-from benchmarks.models.corners import Case
+from tests.kit.graphs.cases import CASES, WIDE, build_architecture, draw
+from tests.kit.graphs.corners import Case
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.legacy.exact_engine.graph import Graph

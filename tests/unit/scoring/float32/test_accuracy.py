@@ -5,9 +5,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from benchmarks.exact.cases import CASES, WIDE, build_architecture, draw
-from benchmarks.exact.networks import build_network
-from benchmarks.models.corners import Case
+from tests.kit.graphs.cases import CASES, WIDE, build_architecture, draw
+from tests.kit.graphs.corners import Case
+from tests.kit.graphs.networks import build_network
 from tests.kit.scoring.float32 import FAMILIES
 from zarathustra.formats.architecture import CPU, FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples

@@ -7,8 +7,8 @@ import onnx
 import pytest
 from onnxruntime import InferenceSession
 
-from benchmarks.exact.cases import CASES, KINDS, build_architecture, draw
-from benchmarks.models.corners import Case
+from tests.kit.graphs.cases import CASES, KINDS, build_architecture, draw
+from tests.kit.graphs.corners import Case
 from tests.kit.scoring.artefacts import architecture, node
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.ops.operations import OPERATIONS

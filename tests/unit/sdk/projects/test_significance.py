@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from benchmarks.models.promotion import build_run, draw_errors, earn
+from tests.kit.promotion import build_run, draw_errors, earn
 from tests.kit.scoring.artefacts import evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule

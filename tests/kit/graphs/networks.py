@@ -7,7 +7,7 @@ from typing import Any, TypeVar, cast
 
 import numpy as np
 
-from benchmarks.exact.cases import KINDS, Change, draw, encode
+from tests.kit.graphs.cases import KINDS, Change, draw, encode
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import EXACT, MAX_INPUTS, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples

@@ -1,6 +1,6 @@
 """Test cases for every op, on the kinds of input for which inexact sums differ between CPUs, libraries and kernels.
 
-python -m benchmarks.exact.cases            prints a digest of each case's outputs, as JSON
+python -m tests.kit.graphs.cases            prints a digest of each case's outputs, as JSON
 """
 
 import hashlib
@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from benchmarks.models.corners import Case
+from tests.kit.graphs.corners import Case
 from zarathustra.core.errors import Invalid
 from zarathustra.exact.grids import Namespace
 from zarathustra.formats.architecture import EXACT, Architecture, parse_architecture
@@ -153,4 +153,4 @@ def draw(
 
 
 if __name__ == "__main__":
-    print(json.dumps(digest_cases()))
+    print(json.dumps(digest_cases()))  # noqa: T201

@@ -1,8 +1,6 @@
-"""Computes the digests of the engine `exact` on an emulated ARM processor, and says which differ. None should.
+"""An emulated ARM CPU, on which tests compare the engines' results.
 
-    python -m benchmarks.exact.arm
-
-The first run installs an emulator, and Python with numpy for ARM, into `.cache/arm`: 1.3 GB. It needs micromamba.
+`install` puts an emulator, and Python with numpy for ARM, into `.cache/arm`: 1.3 GB. It needs micromamba.
 """
 
 import json
@@ -12,9 +10,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.kit.paths import ROOT
 from zarathustra.legacy.exact_engine.digest import DIGESTS
 
-ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / ".cache/arm"
 EMULATOR, SYSTEM = FOLDER / "emulator/bin/qemu-execve-aarch64", FOLDER / "system"
 PYTHON, PACKAGES = SYSTEM / "bin/python3", SYSTEM / "lib/python3.13/site-packages"
@@ -25,13 +23,6 @@ import json, platform
 from zarathustra.legacy.exact_engine.digest import compute_digests
 print(json.dumps([platform.machine(), compute_digests()]))
 """
-
-
-def main() -> None:
-    if not is_installed():
-        install()
-    different = compare()
-    print(f"{len(different)} of {len(DIGESTS)} digests differ on ARM: {', '.join(different) or 'none'}")
 
 
 def is_installed() -> bool:
@@ -62,7 +53,3 @@ def compare() -> list[str]:
     if machine != "aarch64":
         raise RuntimeError(f"the emulated processor is {machine}")
     return [name for name, digest in DIGESTS.items() if found[name] != digest]
-
-
-if __name__ == "__main__":
-    main()

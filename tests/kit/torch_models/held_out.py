@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from torch import nn
 
-from benchmarks.engine.families import PHOTO, Apply
-from benchmarks.engine.packages import COLUMNS, build_timm
+from tests.kit.torch_models.families import PHOTO, Apply
+from tests.kit.torch_models.packages import COLUMNS, build_timm
 
 ELECTRA: Final = "ELECTRA-small"
 

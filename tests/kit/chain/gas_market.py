@@ -1,4 +1,4 @@
-"""Test harness for the gas benchmark: plays every role of a market on a development chain, with real signatures.
+"""Harness for measuring gas: plays every role of a market on a development chain, with real signatures.
 
 Every transaction gets its own block, so the newest block shows what the last call cost.
 """
@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Final
 
+from devnet.parts.anvil import Anvil
 from devnet.parts.chain import DevelopmentChain
 from zarathustra.chain.calls import LATEST
 from zarathustra.chain.deployments.deploy import deploy
@@ -49,6 +50,7 @@ PURSE: Final = Wei(1_000 * ETHER)
 POLL_S: Final = 0.005
 SALT: Final = b"\x5a" * 32
 ACTIVATION_BLOCKS: Final = 1
+GAIN: Final = Micro(20_000)
 NO_STORE: Final = "http://127.0.0.1:9"  # no artefact is read or written
 
 # CIDs of realistic length, because calldata costs gas per byte.
@@ -282,3 +284,27 @@ async def fetch_cost(rpc: Rpc) -> Cost:
     pairs = zip(values[: len(words)], values[len(words) :], strict=True)
     receipt = await rpc.call("eth_getTransactionReceipt", sent["hash"])  # under Amsterdam, a header counts less
     return Cost(parse_quantity(receipt["gasUsed"]), sum(old == 0 != new for old, new in pairs))
+
+
+@dataclass(frozen=True)
+class Settled:
+    """The gas of one project's settlements. `attestation` is the last one's execution without the market, if known."""
+
+    baseline: Cost
+    first: Cost
+    later: Cost
+    attestation: int | None
+
+
+async def settle_project(market: Market, signers: int, single: dict[str, Cost]) -> Settled:
+    """Settle a new project's baseline and two improvements, and record the other transactions' gas in `single`."""
+    project_id, single["createProject, with its first task"] = await market.create_project()
+    baseline = await market.settle(signers, gain=Micro(0))
+    improved = []
+    async with open_contributor(market, project_id) as contributor:
+        for index in map(SubmissionIndex, (1, 2)):
+            single["commit"] = await contributor.commit()
+            single["reveal, which opens the task"] = await contributor.reveal(index)
+            improved.append(await market.settle(signers, gain=GAIN))
+    attestation = await fetch_attestation_gas(market.rpc) if isinstance(market.chain, Anvil) else None
+    return Settled(baseline, improved[0], improved[1], attestation)

@@ -8,7 +8,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from benchmarks.models.hostile import Model
+from tests.kit.graphs.hostile import Model
 from zarathustra.formats.model_file import encode_model
 from zarathustra.formats.nodes import Node
 from zarathustra.formats.ops.costs import Shape, get_integer

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import torch
 
-from benchmarks.engine.families import PHOTO
+from tests.kit.torch_models.families import PHOTO
 
 COLUMNS: Final = 20
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from benchmarks.models.hostile import Fields, Model, build_model, describe_forest
+from tests.kit.graphs.hostile import Fields, Model, build_model, describe_forest
 from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.model_file import MAX_NODES
 from zarathustra.formats.nodes import GraphRules, Input, parse_nodes
@@ -92,3 +92,15 @@ def build_chain(shape: Shape, steps: Sequence[Step]) -> Model:
     nodes = [{"id": f"n{n + 1}", "op": op, "in": [f"n{n}"], "args": args} for n, (op, args) in enumerate(steps)]
     last = parse_nodes(nodes, inputs, GraphRules(FLOAT32, OPEN_OPERATIONS, MAX_NODES))[-1]
     return build_model(inputs, nodes, {last.id: last.cost.shape})
+
+
+def node(name: str, op: str, *sources: str, **arguments: object) -> Fields:
+    return {"id": name, "op": op, "in": list(sources), "args": arguments}
+
+
+def keep_slices(count: int) -> list[Fields]:
+    nodes = [node("wide", "Expand", "one", shape=[16_384]), node("s0", "Slice", "wide", stop=1)]
+    for n in range(count):
+        nodes += [node(f"r{n}", "ReLU", "wide"), node(f"s{n + 1}", "Slice", f"r{n}", stop=1)]
+    sums = [node(f"t{n + 1}", "Add", f"t{n}" if n else "s0", f"s{n + 1}") for n in range(count)]
+    return nodes + sums

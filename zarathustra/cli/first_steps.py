@@ -17,7 +17,9 @@ FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
     },
     "To host one": {
         "config init --network URL": "Create the account that pays the prize.",
-        "project init FOLDER --data FILE": "Split your data; see its --help.",
+        'project init FOLDER --data FILE --target COLUMN \\\n      --holdout 0.3 --deadline 30d --prize "1 ETH"': (
+            "Hide a test set, and train a baseline."
+        ),
         "project publish FOLDER": "Deposit the prize, and open for entries.",
         "project release-test-set NUMBER": "Publish the test set after the deadline.",
         "project leaderboard NUMBER": "See the ranking and the winner.",
@@ -35,4 +37,5 @@ class FirstStepsGroup(click.Group):
         for title, steps in FIRST_STEPS.items():
             if own := {step.removeprefix(prefix): text for step, text in steps.items() if step.startswith(prefix)}:
                 with formatter.section(title):
-                    formatter.write_dl(list(own.items()), col_max=max(map(len, own)))
+                    width = max(len(step) for step in own if "\n" not in step)
+                    formatter.write_dl(list(own.items()), col_max=width)

@@ -1,8 +1,10 @@
 """Tests that the CLI lists all commands without importing them, and loads each one lazily."""
 
 import re
+import shlex
 import subprocess
 import sys
+from pathlib import Path
 
 import click
 import pytest
@@ -12,6 +14,7 @@ from tests.kit.paths import ROOT
 from tests.kit.wording import find_model_words
 from zarathustra.cli.first_steps import FIRST_STEPS
 from zarathustra.cli.main import PLACES, cli
+from zarathustra.sdk.projects.folder import locate_test_set
 
 HEAVY = {"aiohttp", "aiokafka", "eth_account", "eth_keyfile", "eth_utils", "numpy", "pydantic", "structlog", "torch"}
 
@@ -25,12 +28,26 @@ def test_each_listed_command_exists_and_its_summary_matches_its_help(name: str) 
 @pytest.mark.parametrize("step", [step for steps in FIRST_STEPS.values() for step in steps])
 def test_help_starts_with_steps_that_their_commands_can_parse(step: str) -> None:
     assert step in cli.get_help(click.Context(cli)).partition("Options:")[0]
-    group, name, *words = step.split()
+    group, name, *words = shlex.split(step.replace("\\\n", ""))
     command = cli.commands[group].commands[name]
     values, surplus, _ = command.make_parser(click.Context(command)).parse_args(words)
     required = [one.name for one in command.params if isinstance(one, click.Argument) and one.required]
     assert surplus == []
     assert all(isinstance(values[name], str) for name in required)
+
+
+def test_hosts_step_creates_a_hidden_test_set_and_a_prize(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.delenv("ZARATHUSTRA_NETWORK", raising=False)
+    Path("rows.csv").write_text("x,COLUMN\n" + "".join(f"{row / 7},{row + row % 13}\n" for row in range(1000)))
+    (step,) = (step for step in FIRST_STEPS["To host one"] if step.startswith("project init"))
+
+    result = CliRunner().invoke(cli, step.replace("\\\n", "").replace("FILE", "rows.csv"))
+
+    assert result.exit_code == 0, result.output
+    assert locate_test_set(Path("FOLDER")).exists()
+    assert re.search(r'(?m)^prize = "1 ETH"', Path("FOLDER/terms.toml").read_text())
 
 
 @pytest.mark.parametrize(

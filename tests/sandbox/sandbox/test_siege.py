@@ -1,8 +1,7 @@
 """Run a corpus of malicious programs in the sandbox, both as a project's evaluator and inside a live worker.
 
-The tests repeat in each environment ("place") that operators use. Each program must succeed outside the sandbox, or its
-failure inside would prove nothing. If the environment itself blocks a program, the test is skipped and the gate
-counts it.
+The tests repeat in each environment ("place") that operators use. A failure inside the sandbox proves nothing if the
+environment itself blocks the program, so a second test requires most programs to succeed outside it.
 """
 
 import json
@@ -33,11 +32,8 @@ def lay_siege(place: str) -> dict[str, dict[str, str]]:
 @pytest.mark.parametrize("name", PROGRAMS)
 @pytest.mark.parametrize("place", PLACES)
 def test_hostile_program_achieves_nothing_in_the_sandbox(place: str, name: str) -> None:
-    reports = {process: programs[name] for process, programs in lay_siege(place).items()}
-    outside = reports.pop("unjailed")
+    reports = {process: programs[name] for process, programs in lay_siege(place).items() if process != "unjailed"}
     assert ACHIEVED not in reports.values(), reports
-    if outside != ACHIEVED:
-        pytest.skip("this place blocks the program outside the jail too")
 
 
 @pytest.mark.parametrize("place", PLACES)

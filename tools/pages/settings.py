@@ -67,11 +67,13 @@ def build_settings() -> str:
 
 
 def list_settings(service: str) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, default or type, and description of each of a service's settings, in field order."""
+    """Yield the name, default or type, and description of each of a service's current settings, in field order."""
     settings_class = SERVICES[service]
     hints = get_type_hints(settings_class)
     for field in dataclasses.fields(settings_class):
-        yield quote(field.name.upper()), _describe_value(field, KINDS[hints[field.name]]), _get_meaning(service, field)
+        meaning = _get_meaning(service, field)
+        if not meaning.startswith(("deprecated:", "unused:")):
+            yield quote(field.name.upper()), _describe_value(field, KINDS[hints[field.name]]), meaning
 
 
 def _build_rules() -> list[str]:
@@ -117,6 +119,8 @@ def describe_default(field: "dataclasses.Field[Any]") -> str:
             return "required"
         case None | ():
             return "none"
+        case tuple():
+            return quote(",".join(map(str, field.default)))
         case float():
             return quote(f"{field.default:g}")
         case bool():

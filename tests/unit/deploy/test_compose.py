@@ -94,6 +94,7 @@ def test_each_image_is_built_by_one_service() -> None:
         "docs/guides/test-networks.md",
         "docs/guides/open-a-network.md",
         "docs/guides/one-server.md",
+        "README.md",
     ],
 )
 def test_default_image_tag_is_the_version(file: str) -> None:

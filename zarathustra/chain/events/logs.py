@@ -230,7 +230,7 @@ async def _find_block_with_logs(rpc: Rpc, first: BlockNumber, last: BlockNumber,
     start, length = pace.quiet.stop if first in pace.quiet else first, 1
     while start <= last:
         numbers = range(start, min(start + length, last + 1))
-        searches = [_build_has_logs_call(BlockNumber(number)) for number in numbers]
+        searches = [_build_has_logs_call(BlockNumber(number), last) for number in numbers]
         _, *found = await rpc.call_many([_build_block_exists_call(last), *searches])
         witness = next((block_hash for block_hash in found if block_hash is not None), None)
         if witness is not None:
@@ -240,10 +240,12 @@ async def _find_block_with_logs(rpc: Rpc, first: BlockNumber, last: BlockNumber,
     return None
 
 
-def _build_has_logs_call(number: BlockNumber) -> Call:
-    """Build a call that returns a block's hash if its bloom is not empty. A missing block raises HistoryPruned."""
+def _build_has_logs_call(number: BlockNumber, last: BlockNumber) -> Call:
+    """Build a call that returns a block's hash if its bloom is not empty. A pruned block raises HistoryPruned."""
 
     def parse(answer: Any) -> BlockHash | None:
+        if answer is None and number == last:  # part of a split batch has reached a node that lags
+            raise Retry(Reason.STALE_HEAD, "node lacks the last block of a range", number=number)
         if answer is None:
             raise HistoryPruned(PRUNED, first=number)
         bloom = answer.get("logsBloom") if isinstance(answer, dict) else None

@@ -99,6 +99,15 @@ async def test_pruned_logs_are_never_mistaken_for_an_empty_result(first: int, ke
     assert len(node.rpc.batches) <= 4  # shorter ranges would not help
 
 
+async def test_lagging_node_behind_a_load_balancer_is_not_called_pruned() -> None:
+    node = ContractNode(events=[(HEAD, CHANGED)])
+    blocks = iter([node.rpc.answers["eth_getBlockByNumber"](hex(HEAD), False)])
+    node.rpc.answers["eth_getBlockByNumber"] = lambda *_: next(blocks, None)
+    with pytest.raises(Retry) as caught:
+        await anext(scan_spans(node.rpc, LogFilter((), ()), HEAD, HEAD))
+    assert caught.value.reason is Reason.STALE_HEAD
+
+
 async def test_logs_are_read_if_the_node_pruned_only_older_blocks() -> None:
     node = ContractNode(events=[(11, CHANGED), (60, CHANGED)])
     find_logs = node.rpc.answers["eth_getLogs"]

@@ -29,13 +29,14 @@ if TYPE_CHECKING:
     from zarathustra.legacy.torch_converter.convert import from_adapted, from_torch, to_torch
     from zarathustra.relaying.history import ListedEntry
     from zarathustra.scoring.model import build_module, save_parameters
-    from zarathustra.sdk.api.account import Zarathustra, connect
+    from zarathustra.sdk.api.account import Zarathustra, connect, join
     from zarathustra.sdk.api.authoring import check_project, create_competition
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
     from zarathustra.sdk.competitions.creating.drafts import Draft, Estimate
     from zarathustra.sdk.competitions.entrant.entry_lists import EntryList
     from zarathustra.sdk.competitions.entrant.positions import Position
+    from zarathustra.sdk.competitions.host.grades import Grade
     from zarathustra.sdk.competitions.host.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
     from zarathustra.sdk.evaluation.dry_runs import Trial
@@ -52,6 +53,7 @@ __all__ = [
     "Draft",
     "EntryList",
     "Estimate",
+    "Grade",
     "Invalid",
     "Invitation",
     "Leaderboards",
@@ -83,6 +85,7 @@ __all__ = [
     "format_ether",
     "from_adapted",
     "from_torch",
+    "join",
     "load_predictor",
     "save_parameters",
     "to_torch",
@@ -94,6 +97,7 @@ _MODULES: Final = {
     "Draft": "zarathustra.sdk.competitions.creating.drafts",
     "EntryList": "zarathustra.sdk.competitions.entrant.entry_lists",
     "Estimate": "zarathustra.sdk.competitions.creating.drafts",
+    "Grade": "zarathustra.sdk.competitions.host.grades",
     "Invalid": "zarathustra.core.errors",
     "Invitation": "zarathustra.sdk.competitions.host.invitations",
     "Leaderboards": "zarathustra.sdk.competitions.leaderboards",
@@ -125,6 +129,7 @@ _MODULES: Final = {
     "format_ether": "zarathustra.core.formatting.amounts",
     "from_adapted": "zarathustra.legacy.torch_converter.convert",
     "from_torch": "zarathustra.legacy.torch_converter.convert",
+    "join": "zarathustra.sdk.api.account",
     "load_predictor": "zarathustra.sdk.inference.loading",
     "save_parameters": "zarathustra.scoring.model",
     "to_torch": "zarathustra.legacy.torch_converter.convert",

@@ -9,6 +9,7 @@ from typing import Final
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context
 from services.relayer.counting import Counting
+from services.relayer.revocations import fetch_revoked
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import Address, ProjectId
 
@@ -30,6 +31,7 @@ class BoardRows:
     """Writes the table `board`, and deletes the predictions that cannot appear in it."""
 
     def __init__(self, context: Context, counting: Counting) -> None:
+        self._context = context
         self._chain = context.chain
         self._database = context.database
         self._counting = counting
@@ -62,8 +64,11 @@ class BoardRows:
         project_id, is_invited = snapshot.project_id, snapshot.competition.slots
         for account in accounts:
             choice = await self._chain.holdout.fetch_choice(project_id, account) if is_invited else None
+            chosen = choice.commitments if choice else None
+            if is_invited and account in await fetch_revoked(self._context, snapshot):
+                chosen = ()
             with self._database.transaction():
-                self._update_row(project_id, account, choice.commitments if choice else None)
+                self._update_row(project_id, account, chosen)
             await asyncio.sleep(0)
 
     def _update_row(self, project_id: ProjectId, account: Address, chosen: Collection[bytes] | None) -> None:

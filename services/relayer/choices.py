@@ -8,6 +8,7 @@ from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import Purpose
+from services.relayer.revocations import require_not_revoked
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core import gas_costs
 from zarathustra.core.competition import NO_ADMISSION, Phase
@@ -47,6 +48,7 @@ class Choices:
         if not 1 <= len(set(choice.commitments) - {bytes(32)}) == len(choice.commitments) <= slots:
             raise Invalid(Reason.BAD_ARGUMENT, f"choose between 1 and {slots} different entries")
         require_signer(account, self._context.digests.choice(project_id, choice), request.signature)
+        await require_not_revoked(self._context, snapshot, account, request.code)
         current, known = await self._holdout.fetch_choice(project_id, account), self.find(project_id, account)
         latest = known.choice if known and known.choice.sequence > current.sequence else current
         if choice == latest:

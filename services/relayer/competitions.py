@@ -83,6 +83,7 @@ class Competitions:
         self._snapshots = BoundedDict[ProjectId, Snapshot](MAX_CACHED)
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
         self._specs = BoundedDict[tuple[Cid, Cid], ProjectSpec](MAX_SPECS)
+        self._code_accounts = BoundedDict[tuple[ProjectId, BlockHash, tuple[Address, ...]], set[Address]](MAX_CACHED)
 
     def get_last(self, project_id: ProjectId) -> Snapshot | None:
         """Return a competition as it was last read, or None."""
@@ -150,6 +151,14 @@ class Competitions:
         views = [ViewCall(holdout, "entryOf", (snapshot.project_id, *entry)) for entry in entries]
         answers = await fetch_views(self._rpc, snapshot.block_hash, views)
         return [view.parse(answer)[0] != 0 for view, answer in zip(views, answers, strict=True)]
+
+    async def fetch_code_accounts(self, snapshot: Snapshot, codes: tuple[Address, ...]) -> set[Address]:
+        """Return the accounts that have used these join codes. They are read once per block."""
+        key = snapshot.project_id, snapshot.block_hash, codes
+        if (accounts := self._code_accounts.get(key)) is None:
+            found = await asyncio.gather(*(self.holdout.fetch_code_account(snapshot.project_id, one) for one in codes))
+            accounts = self._code_accounts[key] = {one for one in found if one}
+        return accounts
 
     async def validate_receiver(self, snapshot: Snapshot, wallet: Address) -> None:
         await validate_receiver(self._rpc, self.deployment, snapshot.project_id, snapshot.params.token, wallet)

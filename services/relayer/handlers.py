@@ -15,6 +15,7 @@ from services.relayer.context import Reserve
 from services.relayer.intake import QUOTA_BYTES
 from services.relayer.joins import accept_join
 from services.relayer.relayer import Relayer
+from services.relayer.revocations import accept_revocation, fetch_revoked, list_revocations
 from services.relayer.signatures import verify_choice
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition.rulesets import get_ruleset
@@ -24,7 +25,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import decode, encode, parse_hex
-from zarathustra.relaying.responses import PROTOCOL, AccountStatus, Baseline, History, RelayerInfo
+from zarathustra.relaying.responses import PROTOCOL, AccountStatus, Baseline, History, RelayerInfo, Revocations
 from zarathustra.relaying.write_ups import SignedWriteUp
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.uploads.manifest import UPLOADS_PATH
@@ -88,6 +89,8 @@ class Api:
             web.get(project, self.on_offer),
             web.post(f"{project}/payments", self.on_payment),
             web.post(f"{project}/joins", self.on_join),
+            web.post(f"{project}/revocations", self.on_revocation),
+            web.get(f"{project}/revocations", self.on_revocations),
             web.post(f"{project}/picks", self.on_picks),
             web.post(f"{project}/choices", self.on_choice),
             web.post(f"{project}/entries", self.on_registration),
@@ -138,6 +141,16 @@ class Api:
         await accept_join(self._context, await self._fetch_unlisted(request), message)
         return _respond({})
 
+    async def on_revocation(self, request: web.Request) -> web.Response:
+        message, snapshot = await _read_json(messages.Revocation, request), await self._fetch(request)
+        await accept_revocation(self._context, snapshot, message)
+        for account in await self._context.chain.fetch_code_accounts(snapshot, (message.code,)):
+            await self._update_board(snapshot, account)
+        return _respond({})
+
+    async def on_revocations(self, request: web.Request) -> web.Response:
+        return _respond(Revocations(list_revocations(self._context, (await self._fetch(request)).project_id)))
+
     async def on_picks(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.PicksRequest, request)
         self._relayer.counting.accept_picks(await self._fetch(request), message)
@@ -163,7 +176,8 @@ class Api:
         entries = await self._relayer.list_entries(snapshot, account)
         nonce = await self._context.chain.fetch_withdrawal_nonce(snapshot, account)
         withdrawal = await self._relayer.withdrawals.fetch_state(snapshot, account)
-        status = AccountStatus(entries, snapshot.params.token, nonce, *withdrawal)
+        is_revoked = account in await fetch_revoked(self._context, snapshot)
+        status = AccountStatus(entries, snapshot.params.token, nonce, *withdrawal, is_revoked=is_revoked)
         await self._update_board(snapshot, account)
         relayer, key = self._relayer, (snapshot.project_id, account)
         status = replace(status, picks=relayer.counting.find_picks(*key), place=relayer.leaderboards.find_place(*key))
@@ -187,7 +201,9 @@ class Api:
 
     async def on_histories(self, request: web.Request) -> web.Response:
         async def build(snapshot: Snapshot) -> object:
-            return History(await self._relayer.histories.list_recent_rows(snapshot.project_id))
+            rows = await self._relayer.histories.list_recent_rows(snapshot.project_id)
+            revoked = await fetch_revoked(self._context, snapshot)
+            return History(tuple(row for row in rows if row.account not in revoked))
 
         snapshot = await self._fetch_unlisted(request)
         async with self._listing:  # concurrent requests would each build the same large response

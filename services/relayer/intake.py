@@ -18,6 +18,7 @@ from services.relayer.models import Models
 from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
 from services.relayer.reservations import Reservation
+from services.relayer.revocations import require_not_revoked
 from services.relayer.signatures import mark_upgraded, require_not_upgraded, verify_encrypted, verify_plain
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
@@ -212,6 +213,7 @@ class Intake:
 
     async def _require_entry(self, snapshot: Snapshot, model: Model) -> None:
         """Raise Invalid unless an entry could count. An invited account uploads one before it chooses it."""
+        await require_not_revoked(self._context, snapshot, model.account)
         if self._counting.is_dropped(snapshot, model):
             raise decline("this entry is not one of those that count, so only its author can claim with it")
         may_be_chosen = snapshot.competition.slots and snapshot.phase is Phase.REGISTRATION

@@ -6,6 +6,7 @@ from services.relayer.choices import CODE_USED
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import decline
+from services.relayer.revocations import require_not_revoked
 from zarathustra.core.competition import Admission, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -27,6 +28,7 @@ async def accept_join(context: Context, snapshot: Snapshot, request: JoinRequest
     validate_admission(domain, project_id, snapshot.project.owner, account, Admission(**vars(request.code)))
     if await context.chain.holdout.fetch_code_account(project_id, code) not in (None, account):
         raise Invalid(Reason.BAD_ARGUMENT, CODE_USED)
+    await require_not_revoked(context, snapshot, account, request.code)
     query = "SELECT count(*), total(code = ?3) FROM joins WHERE project = ?1 AND account != ?2"
     ((others, sharing),) = context.database.read(query, project_id, account, code)
     if sharing >= ACCOUNTS_PER_CODE:

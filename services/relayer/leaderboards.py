@@ -12,6 +12,7 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota, Receive
 from services.relayer.joins import fetch_is_invited
 from services.relayer.policy import decline
+from services.relayer.revocations import require_not_revoked
 from services.relayer.wallet import DAY
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Phase
@@ -111,6 +112,7 @@ class Leaderboards:
             require_signer(request.account, digest, link.signature)
         if snapshot.phase is not Phase.REGISTRATION:
             raise Invalid(Reason.WRONG_PHASE, "the public leaderboard closed at the deadline")
+        await require_not_revoked(self._context, snapshot, request.account)
         if snapshot.competition.slots and not await fetch_is_invited(self._context, snapshot, request.account):
             raise decline(NOT_INVITED)
 

@@ -1,5 +1,6 @@
 """Display names, which are unique at one relayer, and team members. They prove nothing about who holds an account."""
 
+import unicodedata
 from typing import Final
 
 from services.relayer.context import Context, DailyQuota
@@ -23,6 +24,7 @@ MAX_NAMES: Final = 30_000
 MAX_OPEN_NAMES: Final = 10_000
 MAX_TEAMS: Final = 5_000
 MAX_OPEN_TEAMS: Final = 1_000
+SIMILAR_SCRIPTS: Final = frozenset({"LATIN", "CYRILLIC", "GREEK"})
 
 
 class DisplayNames:
@@ -43,6 +45,8 @@ class DisplayNames:
             return
         if self._database.read_row("SELECT 1 FROM names WHERE normalized = ? AND account != ?", normalized, account):
             raise Invalid(Reason.BAD_ARGUMENT, f"the name {request.name} is taken")
+        if any(map(_mixes_scripts, request.name.split())):
+            raise Invalid(Reason.BAD_ARGUMENT, "a word in a name must not mix Latin, Cyrillic and Greek letters")
         limit = MAX_NAMES if self._database.is_entrant(account) else MAX_OPEN_NAMES
         if known is None and self._database.read_value("SELECT count(*) FROM names") >= limit:
             raise decline("the relayer takes no more names")
@@ -76,3 +80,8 @@ class DisplayNames:
     def list_names(self) -> Names:
         rows = self._database.read("SELECT account, name, time, signature FROM names WHERE name != ''")
         return Names(tuple(NameRequest(*row) for row in rows))
+
+
+def _mixes_scripts(word: str) -> bool:
+    """Return whether a word could imitate another name with look-alike letters."""
+    return len({unicodedata.name(one, "").partition(" ")[0] for one in normalize_name(word)} & SIMILAR_SCRIPTS) > 1

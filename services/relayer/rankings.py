@@ -8,6 +8,7 @@ from services.relayer.leaderboards import Leaderboards
 from services.relayer.models import Models
 from services.relayer.policy import decline
 from services.relayer.revisions import Revision, read_revision, replacing
+from services.relayer.revocations import fetch_revoked
 from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
@@ -85,6 +86,8 @@ class Rankings:
             *self._list_results(snapshot, baseline, with_private=with_private),
             *await self._fetch_verdicts(snapshot),
         ]
+        revoked = await fetch_revoked(self._context, snapshot)
+        results = [one for one in results if one.account not in revoked]
         names = {row["account"]: row["name"] for row in self._database.read("SELECT account, name FROM names")}
         rows = rank_results(results, self._leaderboards.list_rows(snapshot), names, winner)
         query = "SELECT account, url, time, signature FROM code_links WHERE project = ?"

@@ -11,6 +11,7 @@ from services.relayer.context import Context
 from services.relayer.model import describe_model
 from services.relayer.models import UNSCORED, Models
 from services.relayer.rankings import Rankings
+from services.relayer.revocations import fetch_revoked
 from services.relayer.subscriptions import Subscriptions
 from services.relayer.wallet import DAY
 from services.relayer.withdrawals import Withdrawals
@@ -131,7 +132,8 @@ class Reminders:
             rows = {row.account: row for row in (await self._rankings.fetch_ranking(snapshot, with_private=True)).rows}
             public = (await self._rankings.fetch_ranking(snapshot)).rows
             rows |= {row.account: row for row in public if row.score is not None}
-        for account in waiting:
+        revoked = await fetch_revoked(self._context, snapshot)
+        for account in (one for one in waiting if one not in revoked):
             row, (state, _, payee) = rows.get(account), await self._withdrawals.fetch_state(snapshot, account)
             news = "you won" if row and row.is_winner else "the results"
             place = row.place if row and row.score is not None else None

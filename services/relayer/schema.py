@@ -28,6 +28,8 @@ CREATE TABLE IF NOT EXISTS links (
     time INTEGER NOT NULL, PRIMARY KEY (project, account, commitment));
 CREATE TABLE IF NOT EXISTS picks (project INTEGER, account BLOB, request TEXT NOT NULL, PRIMARY KEY (project, account));
 CREATE TABLE IF NOT EXISTS joins (project INTEGER, account BLOB, code BLOB NOT NULL, PRIMARY KEY (project, account));
+CREATE TABLE IF NOT EXISTS revocations (
+    project INTEGER, code BLOB, signature BLOB NOT NULL, PRIMARY KEY (project, code));
 CREATE TABLE IF NOT EXISTS rules (project INTEGER PRIMARY KEY, counts_best INTEGER NOT NULL);
 CREATE TABLE IF NOT EXISTS upgraded_accounts (account BLOB PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS board (

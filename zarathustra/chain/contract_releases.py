@@ -30,6 +30,7 @@ class Release:
     has_invitations: bool = False  # a competition can be by invitation, have no prize, or guarantee one above a margin
     has_separate_holdout_desk: bool = False  # HoldoutDesk is deployed like the other contracts, and not by Holdout
     tries_ecdsa_first: bool = False  # a key's signature stays valid when its account gets code (EIP-7702)
+    extends_deadlines: bool = False  # the host of a competition without a prize can move its deadline later
 
     @property
     def contracts(self) -> tuple[str, ...]:
@@ -65,7 +66,14 @@ THIRD: Final = replace(
 FOURTH: Final = replace(THIRD, name="0.4.0", folder="0.4.0", has_guarantees=True, has_separate_desk=True)
 FIFTH: Final = replace(FOURTH, name="0.5.0", folder="0.5.0", has_payer_claims=True, has_invitations=True)
 # The release that new deployments use.
-NEWEST: Final = replace(FIFTH, name="0.6.0", folder=abi.NEWEST, has_separate_holdout_desk=True, tries_ecdsa_first=True)
+NEWEST: Final = replace(
+    FIFTH,
+    name="0.6.0",
+    folder=abi.NEWEST,
+    has_separate_holdout_desk=True,
+    tries_ecdsa_first=True,
+    extends_deadlines=True,
+)
 
 RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.

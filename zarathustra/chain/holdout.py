@@ -215,6 +215,10 @@ class HoldoutContract:
             return (await self._bind_holdout(project_id).send("openByInvitation", *arguments, slots)).receipt
         return (await self._bind_holdout(project_id).send("openWithGuarantee", *arguments)).receipt
 
+    async def extend_deadline(self, project_id: ProjectId, deadline: int) -> Receipt:
+        """Move the deadline of a competition without a prize later. Only the project's owner may call."""
+        return (await self._bind_holdout(project_id).send("extendDeadline", project_id, deadline)).receipt
+
     async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
         """Publish a competition's hidden test set on chain. `data` is the hash part of the file's CID.
 

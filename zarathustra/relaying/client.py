@@ -7,6 +7,7 @@ text is cleaned before it is shown. Requests are idempotent.
 import asyncio
 import time
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from hashlib import sha256
@@ -44,6 +45,7 @@ from zarathustra.relaying.responses import (
     Ranking,
     RankingRow,
     RelayerInfo,
+    Revocations,
     Subscribed,
     Teams,
 )
@@ -142,6 +144,20 @@ class RelayerClient:
         history = await self.call(History, "GET", f"projects/{project_id}/history/0x{account.hex()}")
         digests, own = await self.fetch_digests(), [row for row in history.rows if row.account == account]
         return replace(history, rows=tuple(clean_row(digests, project_id, row) for row in own[-MAX_ENTRIES:]))
+
+    async def fetch_revoked_codes(self, project_id: ProjectId, owner: Address) -> set[Address]:
+        """Return the join codes whose revocation the host has signed. A relayer of 0.5.0 raises Invalid(NOT_FOUND)."""
+        listed, codes = await self.call(Revocations, "GET", f"projects/{project_id}/revocations"), set[Address]()
+        for one in listed.revocations[: messages.MAX_REVOCATIONS]:
+            with suppress(Invalid):
+                require_signer(owner, messages.revocation_digest(self.deployment, project_id, one.code), one.signature)
+                codes.add(one.code)
+        return codes
+
+    async def revoke(self, project_id: ProjectId, code: Address, sign: Sign) -> None:
+        """Revoke a join code of a class. `sign` is its host's."""
+        request = messages.Revocation(code, sign(messages.revocation_digest(self.deployment, project_id, code)))
+        await self.request("POST", f"projects/{project_id}/revocations", body=encode(request).encode())
 
     async def put_labels(self, project_id: ProjectId, labels: bytes, baseline: Baseline | None = None) -> None:
         """Give the relayer the labels of the public split, which it checks against the project's metadata."""

@@ -41,6 +41,8 @@ class ListedEntry:
         commitment: Its salted hash on chain in hexadecimal, or an empty string.
         is_stored: Whether a relayer has it. Any other entry can win only if its author comes back after the release.
         is_picked: Whether its author has picked it, so that later entries do not replace it.
+        public_value: `public_score` in the metric's own unit.
+        test_value: `test_score` in the metric's own unit.
     """
 
     number: int
@@ -52,6 +54,8 @@ class ListedEntry:
     commitment: str
     is_stored: bool = False
     is_picked: bool = False
+    public_value: float | None = None
+    test_value: float | None = None
 
 
 @dataclass(frozen=True)

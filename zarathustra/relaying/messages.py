@@ -1,7 +1,8 @@
 """The requests that entrants sign for a relayer. All are EIP-712 messages, so browser wallets can sign them too.
 
 The contracts verify claims, choices, payees and withdrawals, in their own domains. The other messages use the relayer's
-address as `verifyingContract`, so one relayer cannot replay them at another.
+address as `verifyingContract`, so one relayer cannot replay them at another. Only a host's revocation is meant for all
+relayers, so it has the Holdout contract's domain.
 """
 
 import time
@@ -33,6 +34,7 @@ TERMS_TYPE: Final = (
 LINK_TYPE: Final = "EntryPredictions(uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isLeft)"
 PICKS_TYPE: Final = "Picks(uint256 projectId,bytes32[] commitments,uint64 sequence)"
 RELAYED_CHOICE_TYPE: Final = "RelayedChoice(uint256 projectId,bytes32[] commitments,uint64 sequence,address code)"
+REVOCATION_TYPE: Final = "Revocation(uint256 projectId,address code)"
 PAYMENT_TYPE: Final = "Payment(uint256 projectId,bytes32 transactionHash,uint32 entrants,uint32 modelBytes)"
 SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)"
 CODE_TYPE: Final = "CodeLink(uint256 projectId,string url,uint40 time)"
@@ -50,6 +52,7 @@ MAX_COMMITMENTS: Final = 9  # of one entry
 MAX_MEMBERS: Final = 10
 MAX_MEMBERS_BYTES: Final = 400
 MEMBER_SEPARATOR: Final = ", "
+MAX_REVOCATIONS: Final = 200  # in one class; anybody can host one, and each revocation costs RPC calls
 MAX_CODE_URL: Final = 300
 DEFAULT_ENTRANTS: Final = 100
 DEFAULT_MODEL_BYTES: Final = 5 << 20
@@ -127,6 +130,14 @@ class JoinRequest:
 
     account: Address
     code: SignedCode
+
+
+@dataclass(frozen=True)
+class Revocation:
+    """A host's withdrawal of a join code in a class. The account that has used the code is no longer ranked."""
+
+    code: Address
+    signature: EcdsaSignature
 
 
 @dataclass(frozen=True)
@@ -391,6 +402,11 @@ class Digests:
 
     def _for_relayer(self, struct: str, *values: bytes | int) -> Digest:
         return typed_data_digest(Domain(self.deployment.chain_id, self.relayer), hash_struct(struct, *values))
+
+
+def revocation_digest(deployment: Deployment, project_id: ProjectId, code: Address) -> Digest:
+    domain = Domain(deployment.chain_id, require_holdout(deployment, project_id).address)
+    return typed_data_digest(domain, hash_struct(REVOCATION_TYPE, project_id, code))
 
 
 def choose_sequence(known: int) -> int:

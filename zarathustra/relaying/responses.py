@@ -5,10 +5,11 @@ from enum import StrEnum
 from typing import Final
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
-from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, TeamRequest
+from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
 
 LATER_CHOICE: Final = "the account has signed a later choice"  # a refusal after which clients try again
 LATER_MESSAGE: Final = "the account has signed a later message"  # another one
+REVOKED: Final = "the host has replaced this join link: ask for your new one"
 ENCRYPTING_PROTOCOL: Final = 2  # of 0.5.0: adds quotes, encrypted entries, payees and invitations
 PROTOCOL: Final = 3  # adds signed terms, picks, and uploads ahead of an invited account's choice
 
@@ -117,6 +118,7 @@ class AccountStatus:
 
     `payee` is where the relayer will send a prize, by a signed payee or withdrawal. `withdrawal` tracks either.
     `choice_sequence` is that of the latest choice that the relayer has accepted, which may not be on chain yet.
+    An account `is_revoked` if the host of a class has replaced its join link.
     """
 
     entries: tuple[Entry, ...]
@@ -128,6 +130,14 @@ class AccountStatus:
     picks: PicksRequest | None = None
     place: BoardPlace | None = None
     choice_sequence: int = 0
+    is_revoked: bool = False
+
+
+@dataclass(frozen=True)
+class Revocations:
+    """The join codes that a class's host has revoked."""
+
+    revocations: tuple[Revocation, ...]
 
 
 @dataclass(frozen=True)

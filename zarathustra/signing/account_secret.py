@@ -18,6 +18,7 @@ SALT_DOMAIN: Final = b"zarathustra entry salt/1"
 _SECRET: Final = re.compile(PREFIX + "([0-9a-z]*)")
 _DIGITS: Final = re.compile("[0-9a-f]{72}")
 _LEAKED: Final = re.compile(PREFIX + "[0-9a-f]{32}", re.IGNORECASE)
+_JOIN_LINK: Final = re.compile("#join-[0-9]+-[a-z2-7]{52}", re.IGNORECASE)
 
 
 def format_secret(key: EcdsaSecretKey) -> str:
@@ -44,6 +45,8 @@ def require_no_secret(text: str, kind: str) -> None:
     if _LEAKED.search(text):
         why = f"the {kind} is public, but contains an account secret: remove the word that starts with {PREFIX}"
         raise Invalid(Reason.BAD_ARGUMENT, why)
+    if _JOIN_LINK.search(text):
+        raise Invalid(Reason.BAD_ARGUMENT, f"the {kind} is public, but contains a join link: remove it")
 
 
 def derive_salt(key: EcdsaSecretKey, chain_id: int, market: Address, project_id: ProjectId, cid: Cid) -> bytes:

@@ -3,6 +3,8 @@
 A code is a one-time key together with the host's signature of that key's address. The entrant signs its own account
 with the key and publishes only the two signatures, so a relayer or a front-runner cannot use the code for another
 account. In every function, `domain` is that of the Holdout contract.
+
+A class hands out codes as join links. The code's key is then also the entrant's account, so the link is all it needs.
 """
 
 import re
@@ -22,6 +24,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 KEY_LENGTH: Final = 32
 CHECKSUM_LENGTH: Final = 3  # makes 100 bytes with the key and the signature, so base32 needs no padding
 CODE_PATTERN: Final = re.compile(r"join-([0-9]{1,13})-([a-z2-7]{160})")
+LINK_PATTERN: Final = re.compile(r"<?(https?://[^#?]+)/projects/[0-9]+/enter[^#]*#([^>]*)>?")
 
 
 @dataclass(frozen=True)
@@ -42,6 +45,17 @@ class JoinCode:
         prefix, content = f"join-{self.project_id}-", self.key.reveal() + self.host_signature
         checksum = keccak(prefix.encode() + content)[:CHECKSUM_LENGTH]
         return prefix + b32encode(content + checksum).decode().lower()
+
+    def to_link(self, website: str) -> str:
+        """Return the join link. The code is in the URL's fragment, which browsers send to no server."""
+        return f"{website.rstrip('/')}/projects/{self.project_id}/enter#{self.encode()}"
+
+
+def parse_join_link(text: str) -> tuple[str, JoinCode]:
+    """Return a link's website and code. The Invalid(BAD_KEY) never quotes the text."""
+    if (found := LINK_PATTERN.fullmatch("".join(text.split()))) is None:
+        raise Invalid(Reason.BAD_KEY, "this is not a whole join link, which ends in /enter#join-…: copy it again")
+    return found[1], parse_join_code(found[2])
 
 
 def parse_join_code(text: str) -> JoinCode:

@@ -1,5 +1,6 @@
 """`zarathustra account`: an account's balance, credit, payments, name and backup."""
 
+import asyncio
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -24,8 +25,9 @@ from zarathustra.cli.context import (
     optional_account_options,
     signing_options,
 )
+from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.history_gaps import build_gap_warning
-from zarathustra.cli.reader.config import NETWORK_SOURCE, NetworkSource, private_option
+from zarathustra.cli.reader.config import IS_PRIVATE, NETWORK_SOURCE, NetworkSource, private_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited, Withdrawn
@@ -37,10 +39,14 @@ from zarathustra.sdk.accounts.backup import BACKUP_FILE, MAX_BACKUP_BYTES, load_
 from zarathustra.sdk.accounts.credits import fetch_credits
 from zarathustra.sdk.accounts.gasless import send_funds, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
+from zarathustra.sdk.competitions.entrant.joining import open_join_link
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network, load_network_file
+from zarathustra.sdk.network.published import fetch_network_file
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.account_secret import parse_secret
 from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.join_codes import parse_join_link
 
 token_option = click.option(
     "--token",
@@ -182,6 +188,32 @@ def restore(
     address = compute_address(key)
     rows = {"address": format_address(address), "profile": name}
     echo_command_result({"address": address, "profile": name}, rows, as_json=as_json)
+
+
+@account.command()
+@click.argument("link", required=False)
+@private_option
+@tickets_option
+@json_option
+@click.pass_context
+def join(context: click.Context, link: str | None, tickets: TicketFolder, as_json: bool) -> None:
+    """Open the join LINK of a class: save its network and account as a profile, which becomes the active one.
+
+    Without LINK, it is read from a prompt or from standard input, and stays out of your shell's history.
+    """
+    website, code = parse_join_link(link or _read_secret())
+    file = asyncio.run(fetch_network_file(website, is_private=context.meta[IS_PRIVATE]))
+    act(file.network, code.key, lambda client: open_join_link(client, tickets, code))
+    name = context.find_root().params.get("profile") or f"class-{code.project_id}-{code.address.hex()[:6]}"
+    save_profile(name, file, code.key)
+    rows = {
+        "joined": f"project {code.project_id}, with the profile {name}",
+        "get the data": f"zarathustra project pull {code.project_id}",
+        "then run": f"zarathustra submission submit {code.project_id} FILE",
+    }
+    echo_command_result(
+        {"project_id": code.project_id, "address": code.address, "profile": name}, rows, as_json=as_json
+    )
 
 
 def _read_secret() -> str:

@@ -18,6 +18,7 @@ from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, enter_competition
 from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.competitions.prizes import PrizeTerms, fetch_prize_terms
+from zarathustra.sdk.competitions.score_values import add_values
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -49,7 +50,7 @@ async def register_model(
         steps.add("prize goes to", format_address(options.pay_to), pay_to=options.pay_to)
     if entry.placement is not None:
         text = describe_placement(entry.placement, terms.measure)
-        steps.add("leaderboard", wrap(text, indent=INDENT), leaderboard=entry.placement)
+        steps.add("leaderboard", wrap(text, indent=INDENT), leaderboard=add_values(entry.placement, terms.measure))
     if entry.subscribed is not None:
         print_subscription(steps, options.contact or "", entry.subscribed)
 
@@ -119,8 +120,10 @@ class _StagePrinter:
 
     def _print_scores(self, scores: Scores) -> None:
         steps, measure, gain = self._steps, self._terms.measure, scores.gain_lower_bound
-        steps.add("baseline", measure.format_score(scores.champion_score), champion_score=scores.champion_score)
-        steps.add("your entry", measure.format_score(scores.challenger_score), challenger_score=scores.challenger_score)
+        steps.add("baseline", measure.format_score(scores.champion_score))
+        steps.add("your entry", measure.format_score(scores.challenger_score))
+        facts = {"champion_score": scores.champion_score, "challenger_score": scores.challenger_score}
+        steps.note(**add_values(facts, measure))
         min_gain = self._terms.project.min_gain
         needed = f"; a win needs {measure.format_gain(min_gain)}" if min_gain > 1 else ""
         if needed and measure.is_plain_gain:

@@ -16,6 +16,7 @@ from zarathustra.files.user_files import write_file
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
+from zarathustra.sdk.competitions.score_values import add_values
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
 from zarathustra.sdk.network.config import Network
 
@@ -46,6 +47,8 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial), **steps.document}
     if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
+        scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
+        document |= add_values(scores, terms.measure)
         rows = describe_trial(trial, terms.token)
         rows |= {} if terms.competition.phase.is_over else {"prize": terms.describe()}
     else:

@@ -51,6 +51,8 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "check": "zarathustra.cli.owner.publish:check",
             "publish": "zarathustra.cli.owner.publish:publish",
             "invite": "zarathustra.cli.owner.invite:invite",
+            "grades": "zarathustra.cli.owner.invite:grades",
+            "extend": "zarathustra.cli.owner.deadline:extend",
             "pay-relayers": "zarathustra.cli.owner.relayers:pay",
             "release-test-set": "zarathustra.cli.owner.release:release",
             "notify": "zarathustra.cli.contributor.free_entry:notify_command",
@@ -83,6 +85,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project's description, terms, champion and latest submissions."""
     from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
     from zarathustra.sdk.competitions.luck import describe_luck
+    from zarathustra.sdk.competitions.score_values import add_values
     from zarathustra.sdk.projects.engines import fetch_engine_warning
     from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure  # loads numpy
 
@@ -101,7 +104,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     for warning in filter(None, warnings):
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
-        echo_json({**vars(found), "claims": claims, "luck": luck or None})
+        echo_json(add_values({**vars(found), "claims": claims, "luck": luck or None}, measure))
     elif found.competition:
         _show_competition(found, found.competition, measure, claims, luck)
     else:

@@ -9,6 +9,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.leaderboards import SHOWN_ROWS, fetch_leaderboards, verify_leaderboard
+from zarathustra.sdk.competitions.score_values import add_values
 from zarathustra.sdk.network.config import Network
 from zarathustra.signing.keystore import find_address
 
@@ -34,8 +35,8 @@ def leaderboard(network: Network, project_id: int, limit: int, verify: bool, as_
             read(network, lambda reader: verify_leaderboard(reader, project, public))
     if as_json:
         teams = [{"account": account, "members": members} for account, members in boards.teams.items()]
-        document = {"public": boards.public, "final": boards.final, "teams": teams}
-        echo_json({"project_id": project_id, **document, "is_verified": verify})
+        document = add_values({"public": boards.public, "final": boards.final, "teams": teams}, boards.measure)
+        echo_json({"project_id": project_id, "metric": boards.measure.name, **document, "is_verified": verify})
         return
     key_file = load_context_profile(click.get_current_context()).key_file
     echo_plain(boards.describe(limit=limit, account=find_address(key_file) if key_file else None))

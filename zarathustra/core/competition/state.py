@@ -110,6 +110,10 @@ class Competition:
     details: Details = Details()
     slots: int = 0
 
+    def __repr__(self) -> str:
+        shown = {name: f"0x{one.hex()}" if isinstance(one, bytes) else repr(one) for name, one in vars(self).items()}
+        return f"Competition({', '.join(f'{name}={text}' for name, text in shown.items())})"
+
     @property
     def has_check(self) -> bool:
         """Whether operators check the test set before claims open. If not, the competition runs as in 0.3.0."""

@@ -30,11 +30,10 @@ from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.network_file import may_hold_secret
 from zarathustra.sdk.network.config import NetworkFile
-from zarathustra.sdk.network.published import parse_secure_url
+from zarathustra.sdk.network.published import RELAYER_PATH, parse_secure_url
 
 MILLIETHER: Final = 10**15
 USDC_DECIMALS: Final = 6
-RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
 TEST_TIMELOCK_S: Final = 300
 TEST_PRESET: Final = {
     "admin_delay_s": TEST_TIMELOCK_S,

@@ -16,10 +16,10 @@ from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.deployer import deploy_contracts
-from zarathustra.sdk.administration.founding import RELAYER_PATH
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import NetworkFile, dump_network
+from zarathustra.sdk.network.published import RELAYER_PATH
 from zarathustra.sdk.operators.gateway import publish_gateway
 from zarathustra.sdk.operators.joining import register_keys
 from zarathustra.system.atomic_files import SHARED, replace_file

@@ -20,11 +20,14 @@ from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
 from zarathustra.sdk.api.connection import Connection, run_sync
 from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
+from zarathustra.sdk.competitions.entrant.joining import open_join_link
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile, load_network_file
 from zarathustra.sdk.network.published import fetch_network_file
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.signing.account_secret import format_secret
 from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.join_codes import parse_join_link
 from zarathustra.signing.keystore import find_address
 
 if TYPE_CHECKING:
@@ -241,3 +244,23 @@ def connect(url: str, *, secret: str | PathLike[str] | None = None, private: boo
     account = Zarathustra._open_file(file, Profile() if key else load_profile(), getpass)
     account._key = key
     return account
+
+
+def join(link: str, *, private: bool = False) -> ProjectHandle:
+    """Open a class with your join link. The link is your account, so keep it out of a notebook that you share.
+
+    Args:
+        link: The link that the host has sent you.
+        private: Whether the class is on a private network, as in `connect`.
+
+    Raises:
+        Invalid: The link is incomplete, or the host has replaced it.
+        Retry: The website is down.
+
+    Example:
+        print(zarathustra.join(getpass.getpass("Join link: ")).submit("predictions.csv"))
+    """
+    website, code = parse_join_link(link)
+    account = connect(website, secret=format_secret(code.key), private=private)
+    account.act(lambda client, tickets: open_join_link(client, tickets, code))
+    return account.project(code.project_id)

@@ -1,6 +1,7 @@
 """`ProjectHandle`: what owners and contributors can do with a published project."""
 
 import asyncio
+import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
@@ -20,6 +21,7 @@ from zarathustra.files.user_files import read_file
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
+from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.delivery import deliver_code
 from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
@@ -34,6 +36,8 @@ from zarathustra.sdk.competitions.entrant.registration import (
 )
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.competitions.host.extending import extend_deadline
+from zarathustra.sdk.competitions.host.grades import Grade, fetch_grades
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.competitions.host.invitations import Invitation, invite
 from zarathustra.sdk.competitions.late_scores import try_and_place
@@ -393,18 +397,40 @@ class ProjectHandle:
         test_set = None if path is None else read_file(Path(path), max_bytes=MAX_DATA_BYTES)
         return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set, wait=wait))
 
-    def invite(self, people: int | Iterable[str]) -> list[Invitation]:
-        """Return a join code for each person, with the account that has used it. This is free.
+    def invite(
+        self, people: int | Iterable[str] | PathLike[str], *, website: str | None = None, replace: str | None = None
+    ) -> list[Invitation]:
+        """Return each person's join code, and in a class their join link. This is free.
 
-        A name always gets the same code, so call this again to see who has joined. A code cannot be revoked.
+        A person keeps the same link until you replace it, so call this again to add people, or to see who has joined.
 
         Args:
-            people: Their names, which are never published, or a count, which numbers them from 1.
+            people: The path of a roster, a list of names, or a count, which numbers them from 1. No name is published.
+            website: The website that the links lead to. By default, the network's own.
+            replace: The name, e-mail address or ID of a person in a class whose link and entries to revoke.
 
         Raises:
-            Invalid: You do not own this project, it is not by invitation, or a name is repeated.
+            Invalid: You do not own this project, it is not by invitation, or a person is listed twice.
         """
-        return self.network.act(lambda client, _tickets: invite(client, self.project_id, people))
+        return self.network.act(
+            lambda client, _tickets: invite(client, self.project_id, people, website=website, replace=replace)
+        )
+
+    def fetch_grades(self, people: int | Iterable[str] | PathLike[str]) -> list[Grade]:
+        """Return the grade sheet of the `people` that you gave to `invite`, including those without an entry."""
+        return self.network.act(lambda client, _tickets: fetch_grades(client, self.project_id, people))
+
+    def extend_deadline(self, deadline: Deadline) -> Competition:
+        """Move the deadline of a competition without a prize later. Links and entries stay valid.
+
+        Args:
+            deadline: The new deadline, as in `create_competition`. A period counts from now.
+
+        Raises:
+            Invalid: You are not the host, there is a prize, or the test set may have been released.
+        """
+        seconds = parse_deadline(deadline, now=time.time())
+        return self.network.act(lambda client, _tickets: extend_deadline(client, self.project_id, seconds))
 
     def pay_relayers(
         self, *, entrants: int = DEFAULT_ENTRANTS, max_relayer_price: str | None = None, top_up: bool = False

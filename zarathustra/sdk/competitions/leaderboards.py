@@ -18,10 +18,12 @@ from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.public_split import build_public_split
-from zarathustra.relaying.ranking import Result, rank_results
+from zarathustra.relaying.ranking import Result, rank_board, rank_results
 from zarathustra.relaying.responses import Baseline, Board, BoardRow, Evidence, Placement, Ranking, RankingRow
 from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_split, score_baseline
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
+from zarathustra.sdk.competitions.revocations import fetch_revoked_accounts
+from zarathustra.sdk.competitions.score_values import FinalRow, PublicRow, to_value
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
 from zarathustra.sdk.projects.download import fetch_spec
@@ -42,12 +44,15 @@ VOUCHED_BY: Final = {
 class Leaderboards:
     """A competition's two leaderboards. `print(leaderboards)` shows their first rows.
 
+    `pandas.DataFrame(leaderboards.final.rows)` converts one. Its column `value` is the score in the metric's own unit.
+
     Attributes:
         measure: The metric. Its `to_value` converts a score to the metric's own unit.
         public: The scores on the public rows, which are not test rows. None if the competition has no such rows.
         final: The ranking on the test set. None until that is released.
         rule: The score that wins and what it earns, in words.
         teams: The members' names of each entrant that has signed a list of them.
+        is_invited: Whether entrants are invited. Tables then show their accounts, because they choose their own names.
     """
 
     measure: Measure = field(repr=False)
@@ -55,6 +60,7 @@ class Leaderboards:
     final: Ranking | None
     rule: str = ""
     teams: Mapping[Address, tuple[str, ...]] = field(default_factory=dict, compare=False)
+    is_invited: bool = False
 
     def __repr__(self) -> str:
         return self.describe()
@@ -82,7 +88,7 @@ class Leaderboards:
         state = "Final ranking" if ranking.is_over else "Ranking so far"
         title = f"{state} on the test set. The baseline has {self.measure.format_score(ranking.baseline_score)}."
         rows = [
-            (*_name(row.place, row.account, row.name, account), self._format(row.score), *_describe_result(row))
+            (*self._identify(row, account), self._format(row.score), *_describe_result(row))
             for index, row in enumerate(ranking.rows)
             if index < limit or row.account == account
         ]
@@ -101,20 +107,28 @@ class Leaderboards:
         if board.baseline:
             title += f"\nThe baseline has {self.measure.name} {show(board.baseline.score)} on these rows."
         rows = [
-            (*_name(row.place, row.account, row.name, account), show(row.score), str(row.uploads))
+            (*self._identify(row, account), show(row.score), str(row.uploads))
             for index, row in enumerate(board.rows)
             if index < limit or row.account == account
         ]
         names = "place", "entrant", self.measure.name, "entries"
         return f"{title}\n{format_table(names, rows, total=len(board.rows))}"
 
+    def _identify(self, row: BoardRow | RankingRow, own: Address | None) -> tuple[str, str]:
+        name = f"{row.name} {_shorten(row.account)}" if self.is_invited else row.name
+        return _name(row.place, row.account, name.strip(), own)
+
     def _format(self, score: Micro | None) -> str:
         return NO_VALUE if score is None else format_number(self.measure.to_value(score))
 
 
 def _name(place: int, account: Address, name: str, own: Address | None) -> tuple[str, str]:
+    return str(place), (name or _shorten(account)) + " (you)" * (account == own)
+
+
+def _shorten(account: Address) -> str:
     address = format_address(account)
-    return str(place), (name or f"{address[:8]}…{address[-4:]}") + " (you)" * (account == own)
+    return f"{address[:8]}…{address[-4:]}"
 
 
 def _describe_result(row: RankingRow) -> tuple[str, str, str]:
@@ -168,15 +182,23 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
     board, ranking = await try_relayers(relayers, fetch_both)
     if board is None and ranking is None and await fetch_split(reader, project_id):
         await find_leaderboard_host(reader.network, project_id)  # raises why the leaderboard is missing
+    terms = await fetch_prize_terms(reader, project_id)
+    convert = partial(to_value, terms.measure)
+    # One relayer may have missed a revocation that another has.
+    revoked = await fetch_revoked_accounts(reader, project_id) if competition.slots and relayers[1:] else set()
+    if board is not None:
+        kept = rank_board(row for row in board.rows if row.account not in revoked) if revoked else board.rows
+        board = replace(board, rows=tuple(PublicRow(**vars(row), value=convert(row.score)) for row in kept))
     if ranking is not None:
         has_winner = competition.phase is Phase.WON
         winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author if has_winner else None
         others = await asyncio.gather(*(_fetch_checked_rows(one, project_id) for one in relayers[1:]))
-        rows = _merge_rows(list(chain(ranking.rows, *others)), board, winner)
+        rows = _merge_rows([row for row in chain(ranking.rows, *others) if row.account not in revoked], board, winner)
+        rows = tuple(FinalRow(**vars(row), value=convert(row.score)) for row in rows)
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
-    terms = await fetch_prize_terms(reader, project_id)
     teams = await _fetch_teams(relayers, {row.account for one in (board, ranking) if one for row in one.rows})
-    return Leaderboards(terms.measure, board, ranking, "" if competition.phase.is_over else terms.describe(), teams)
+    rule = "" if competition.phase.is_over else terms.describe()
+    return Leaderboards(terms.measure, board, ranking, rule, teams, is_invited=competition.slots > 0)
 
 
 async def require_competition(reader: Reader, project_id: ProjectId) -> Competition:

@@ -75,10 +75,20 @@ async def count_open_blocks(reader: Reader, deadline: int) -> int:
     now, rules = (await fetch_head(reader.rpc)).timestamp_s, await fetch_rules(reader)
     if deadline <= now:
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(deadline)} has already passed")
-    block_seconds = min(max(1, int(await fetch_block_seconds(reader.rpc))), MAX_BLOCK_SECONDS)
+    block_seconds = await _fetch_whole_block_seconds(reader)
     needed, backstop = DAYS_AFTER_DEADLINE * DAY, rules.backstop_time + DAY if rules else 0
     # The contract counts the backstop in blocks of 12 s, so on a faster chain only the 45 days have to fit.
     latest = now + min(MAX_OPEN_BLOCKS * block_seconds - needed, MAX_OPEN_BLOCKS * MAX_BLOCK_SECONDS - backstop)
     if deadline > latest:
         raise Invalid(Reason.BAD_TERMS, f"deadline: the latest one that this chain allows is {format_date(latest)}")
     return min(MAX_OPEN_BLOCKS, (deadline - now + max(needed, backstop)) // block_seconds)
+
+
+async def estimate_time_of(reader: Reader, block: int) -> int:
+    """Estimate a future block's Unix time, erring on the early side."""
+    head = await fetch_head(reader.rpc)
+    return head.timestamp_s + (block - head.number) * await _fetch_whole_block_seconds(reader)
+
+
+async def _fetch_whole_block_seconds(reader: Reader) -> int:
+    return min(max(1, int(await fetch_block_seconds(reader.rpc))), MAX_BLOCK_SECONDS)

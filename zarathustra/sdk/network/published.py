@@ -9,11 +9,12 @@ from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import is_allowed_host
-from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, NetworkFile, parse_network_file
+from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, Network, NetworkFile, parse_network_file
 from zarathustra.store.endpoints import is_loopback
 from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpError, Timeouts
 
 FILE_NAME: Final = "network.json"
+RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
 TIMEOUT_SECONDS: Final = 30.0
 ADD_PRIVATE: Final = "add --private, or private=True in Python"
 
@@ -40,6 +41,12 @@ async def fetch_network_file(website: str, *, is_private: bool = False) -> Netwo
     if not is_loopback(url.host or ""):
         validate_remote_endpoints(file)
     return file
+
+
+def find_website(network: Network) -> str:
+    """Return the website of a network from `network create`, which also serves the first relayer, or else ""."""
+    url = next(iter(network.relayers), "")
+    return url.removesuffix(RELAYER_PATH) if URL(url).path == RELAYER_PATH else ""
 
 
 def validate_privacy(file: NetworkFile, *, is_private: bool) -> None:

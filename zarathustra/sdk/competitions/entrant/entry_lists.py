@@ -18,6 +18,7 @@ from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.responses import Baseline, EntryState, History, HistoryRow
 from zarathustra.sdk.competitions.entrant.relayer_views import HELD
 from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
+from zarathustra.sdk.competitions.score_values import to_value
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.scoring import fetch_measure
@@ -125,7 +126,10 @@ async def fetch_entry_list(
     chain = await _fetch_chain_entries(reader, project_id, competition, account, [*commitments, *known])
     baseline = next((one.baseline for one in histories if one.baseline and is_plausible(one.baseline)), None)
     measure = await fetch_measure(reader, project_id)
-    entries = merge_entries(rows, chain)
+    entries = tuple(
+        replace(one, public_value=to_value(measure, one.public_score), test_value=to_value(measure, one.test_score))
+        for one in merge_entries(rows, chain)
+    )
     return EntryList(project_id, entries, measure, baseline, tuple(warnings), competition.phase.is_over)
 
 

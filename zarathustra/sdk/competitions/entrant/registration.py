@@ -19,7 +19,7 @@ from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.responses import ENCRYPTING_PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
-from zarathustra.sdk.competitions.entrant.joining import fetch_admission
+from zarathustra.sdk.competitions.entrant.joining import OPEN_LINK, fetch_admission
 from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_release_key
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_intact
 from zarathustra.sdk.competitions.entrant.notes import send_note
@@ -75,6 +75,8 @@ class EntryOptions:
     def __post_init__(self) -> None:
         if self.pay_to is not None and not self.must_encrypt and self.is_free is False:
             raise Invalid(Reason.BAD_ARGUMENT, "--leave-with-relayer and --pay cannot be combined")
+        if "://" in (self.join_code or ""):
+            raise Invalid(Reason.BAD_ARGUMENT, f"a join link is an account, not a code: {OPEN_LINK}")
         validate_name(self.name or "")
         validate_note(self.note)
 

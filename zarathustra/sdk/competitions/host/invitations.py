@@ -1,26 +1,28 @@
-"""Issues the join codes of a competition by invitation, and finds the accounts that have used them."""
+"""Issues and replaces the join codes of a competition by invitation, and finds the accounts that have used them."""
 
-from collections import Counter
-from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Final
+from itertools import count
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.competition import Phase
 from zarathustra.core.digests import Domain, invitation_digest
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Digest, ProjectId
-from zarathustra.formats.metadata import clean_text
+from zarathustra.core.types import Address, Digest, ProjectId
 from zarathustra.formats.preprocessing import fold_text
-from zarathustra.relaying.client import Sign
-from zarathustra.sdk.network.client import Client
+from zarathustra.relaying.client import RelayerClient, Sign
+from zarathustra.sdk.competitions.host.rosters import People, Person, find_person, list_people
+from zarathustra.sdk.competitions.revocations import fetch_revoked_codes
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.published import find_website, parse_secure_url
+from zarathustra.sdk.network.relayers import ask_relayers, list_relayers, try_relayers
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.join_codes import JoinCode
 from zarathustra.signing.keys import EcdsaSecretKey
-
-MAX_INVITATIONS: Final = 10_000  # per call; each takes one request to the node
 
 
 @dataclass(frozen=True)
@@ -31,50 +33,138 @@ class Invitation:
         name: Your label for the person. It is never published.
         code: The secret join code, which one account can use.
         account: The address that has used the code, or None if nobody has yet.
+        link: The secret join link, which is also the person's account. Empty with a prize, or without a website.
+        id: The person's ID in the roster, if any.
+        email: The person's e-mail address in the roster, if any.
     """
 
     name: str
     code: str = field(repr=False)
     account: str | None
+    link: str = field(default="", repr=False)
+    id: str = ""
+    email: str = ""
 
 
-async def invite(client: Client, project_id: ProjectId, people: int | Iterable[str]) -> list[Invitation]:
-    """Return an invitation for each name, or for the numbers from 1 to `people`. This sends no transaction.
+async def invite(
+    client: Client,
+    project_id: ProjectId,
+    people: People,
+    *,
+    website: str | None = None,
+    replace: str | None = None,
+    notify: Notify = log_notice,
+) -> list[Invitation]:
+    """Return each person's current invitation, after revoking that of the person `replace`. This sends no transaction.
 
-    A name always gets the same code. Raises Invalid unless the account owns this competition by invitation.
+    Raises Invalid unless the account owns this competition by invitation, and Retry if a class's relayers are down.
     """
-    names, reader = list_names(people), client.reader
-    owner = (await reader.market.fetch_stored_project(project_id)).owner
-    if not (await reader.holdout.fetch_competition(project_id)).slots:
-        raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is not by invitation; see `project init --invited`")
-    if owner != client.address:
-        raise Invalid(Reason.BAD_KEY, f"only the owner, {format_address(owner)}, can invite to project {project_id}")
-    if client.sign is None:
-        raise Invalid(Reason.BAD_SETTING, "join codes are signed messages, and this signer signs only transactions")
-    domain = Domain(reader.deployment.chain_id, require_holdout(reader.deployment, project_id).address)
+    listed, network = list_people(people), client.reader.network
+    site = find_website(network) if website is None else _parse_website(website, network)
+    issuer = await _open_issuer(client, project_id, notify)
+    if website and not issuer.is_class:
+        raise Invalid(Reason.BAD_ARGUMENT, "a competition with a prize has no join links, as you would know every key")
+    await issuer.load_revocations()
+    if replace is not None:
+        await issuer.replace(find_person(listed, replace))
     invitations = []
-    for name in names:
-        code = derive_join_code(domain, project_id, name, client.sign)
-        account = await reader.holdout.fetch_code_account(project_id, code.address)
-        invitations.append(Invitation(name, code.encode(), format_address(account) if account else None))
+    for one in listed:
+        code = await issuer.fetch_current(one)
+        account = await client.reader.holdout.fetch_code_account(project_id, code.address)
+        address, link = format_address(account) if account else None, code.to_link(site) if site else ""
+        invitations.append(Invitation(one.name, code.encode(), address, link * issuer.is_class, one.id, one.email))
+    await issuer.share_revocations()
     return invitations
 
 
-def list_names(people: int | Iterable[str]) -> list[str]:
-    """Return the cleaned names, or the numbers from 1 to `people`. Raises Invalid(BAD_ARGUMENT) for a repeated name."""
-    if isinstance(people, int):
-        people = map(str, range(1, min(people, MAX_INVITATIONS + 1) + 1))
-    names = [name for one in ([people] if isinstance(people, str) else people) if (name := clean_text(str(one)))]
-    if not 1 <= len(names) <= MAX_INVITATIONS:
-        raise Invalid(Reason.BAD_ARGUMENT, f"invite 1 to {MAX_INVITATIONS:,} people at a time")
-    name, count = Counter(map(fold_text, names)).most_common(1)[0]
-    if count > 1:
-        raise Invalid(Reason.BAD_ARGUMENT, f"{name!r} is listed {count} times, and equal names would share one code")
-    return names
+def _parse_website(text: str, network: Network) -> str:
+    url = parse_secure_url(text, "the website's URL", allows_http=network.is_private)
+    return str(url.with_query(None).with_fragment(None))
 
 
-def derive_join_code(domain: Domain, project_id: ProjectId, name: str, sign: Sign) -> JoinCode:
-    """Derive a person's code from a deterministic signature that is never published, so the host stores nothing."""
-    seed = f"join code/{domain.chain_id}/{domain.verifying_contract.hex()}/{project_id}/{fold_text(name)}"
+@dataclass
+class _Issuer:
+    """Derives a competition's join codes. A person has a sequence of them, and the first that is not revoked counts."""
+
+    reader: Reader
+    project_id: ProjectId
+    sign: Sign
+    is_class: bool
+    notify: Notify
+    revoked: set[Address] = field(default_factory=set)
+    known: dict[str, set[Address]] = field(default_factory=dict)  # the revoked codes at each relayer
+
+    async def load_revocations(self) -> None:
+        self.known, errors = await fetch_revoked_codes(self.reader, self.project_id)
+        self.revoked.update(*self.known.values())
+        for url, error in errors.items():
+            if isinstance(error, Retry):
+                if not self.known:  # a revoked link would pass for the current one
+                    raise error
+                self.notify(
+                    build_warning(f"{url} does not respond. If you have replaced a link, run this again later.")
+                )
+
+    async def fetch_current(self, person: Person) -> JoinCode:
+        """Return a person's code. If its successor is in use, it was revoked, even if relayers have forgotten that."""
+        deployment, project_id = self.reader.deployment, self.project_id
+        domain = Domain(deployment.chain_id, require_holdout(deployment, project_id).address)
+        codes = (derive_join_code(domain, project_id, person.key, self.sign, number=one) for one in count())
+        code = next(codes)
+        for successor in codes if self.is_class else ():
+            is_revoked = code.address in self.revoked
+            if not (is_revoked or await self.reader.holdout.fetch_code_account(project_id, successor.address)):
+                break
+            self.revoked.add(code.address)
+            code = successor
+        return code
+
+    async def replace(self, person: Person) -> None:
+        """Revoke a person's code at one relayer. `share_revocations` tells the others."""
+        if not self.is_class:
+            raise Invalid(Reason.BAD_ARGUMENT, "with a prize, a join code cannot be replaced: the contract honours it")
+        if (await self.reader.holdout.fetch_competition(self.project_id)).phase is not Phase.REGISTRATION:
+            raise Invalid(Reason.WRONG_PHASE, "entries are closed, so a new link would only erase the person's result")
+        if not (relayers := self._list_relayers()):
+            raise Invalid(Reason.BAD_SETTING, "replacing a link needs a relayer of release 0.6.0 or later")
+        code = (await self.fetch_current(person)).address
+        await try_relayers(relayers, lambda relayer: relayer.revoke(self.project_id, code, self.sign))
+        self.revoked.add(code)
+        self.notify(
+            build_warning(f"{person.name} has a new link, and must submit again: earlier entries do not count.")
+        )
+
+    async def share_revocations(self) -> None:
+        async def send_missing(relayer: RelayerClient) -> None:
+            for code in self.revoked - self.known[relayer.url]:
+                await relayer.revoke(self.project_id, code, self.sign)
+
+        _sent, errors = await ask_relayers(self._list_relayers(), send_missing)
+        for url, error in errors.items():
+            self.notify(build_warning(f"{url} may not know of a replaced link: {error.message}."))
+
+    def _list_relayers(self) -> list[RelayerClient]:
+        return [one for one in list_relayers(self.reader.network) if one.url in self.known]
+
+
+async def _open_issuer(client: Client, project_id: ProjectId, notify: Notify) -> _Issuer:
+    project = await client.reader.market.fetch_stored_project(project_id)
+    if not (await client.reader.holdout.fetch_competition(project_id)).slots:
+        raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is not by invitation; see `project init --invited`")
+    if project.owner != client.address:
+        owner = format_address(project.owner)
+        raise Invalid(Reason.BAD_KEY, f"only the owner, {owner}, has the join codes of project {project_id}")
+    if client.sign is None:
+        raise Invalid(Reason.BAD_SETTING, "join codes are signed messages, and this signer signs only transactions")
+    return _Issuer(client.reader, project_id, client.sign, not project.max_reward, notify)
+
+
+def derive_join_code(domain: Domain, project_id: ProjectId, name: str, sign: Sign, *, number: int = 0) -> JoinCode:
+    """Derive a person's code from a deterministic signature that is never published, so the host stores nothing.
+
+    `number` counts the person's earlier, revoked codes.
+    """
+    kind = f"join code {number}" if number else "join code"
+    seed = f"{kind}/{domain.chain_id}/{domain.verifying_contract.hex()}/{project_id}/{fold_text(name)}"
     key = EcdsaSecretKey(keccak(sign(Digest(keccak(seed.encode())))))
     return JoinCode(project_id, key, sign(invitation_digest(domain, project_id, compute_address(key))))

@@ -1,0 +1,12 @@
+"""Guards the cells of a CSV file against formula injection."""
+
+import re
+from typing import Final
+
+# In many locales, a spreadsheet also starts a new cell at a semicolon.
+_FORMULA: Final = re.compile(r'(^|[;\t\r\n])(?=[ "]*[=+\-@])')
+
+
+def escape_cell(text: str) -> str:
+    """Put an apostrophe before anything that a spreadsheet would run as a formula."""
+    return _FORMULA.sub(r"\1'", text)

@@ -6,7 +6,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from services.relayer.policy import Terms
-from zarathustra.chain.calls import ViewCall, build_header_call, fetch_code, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.calls import (
+    FINALIZED,
+    ViewCall,
+    build_header_call,
+    fetch_code,
+    fetch_head,
+    fetch_header,
+    fetch_view,
+    fetch_views,
+)
 from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.holdout import CLAIMS_PER_CALL, HoldoutReader, require_holdout
@@ -118,6 +127,17 @@ class Competitions:
         )
         self._snapshots[project_id] = snapshot
         return snapshot
+
+    async def fetch_is_deadline_final(self, snapshot: Snapshot) -> bool:
+        """Return whether the finalized block allows the release, so that no reorg or extension can reopen entries."""
+        if (final := await fetch_header(self._rpc, FINALIZED)) is None:
+            raise Retry(Reason.RPC_ERROR, "the node reports no finalized block")
+        if final.timestamp_s < snapshot.competition.release_from:
+            return False
+        view = ViewCall(require_holdout(self.deployment, snapshot.project_id), "competitionOf", (snapshot.project_id,))
+        (answer,) = await fetch_views(self._rpc, final.block_hash, [view])
+        competition = view.parse_struct(answer, Competition)
+        return competition.seal == snapshot.competition.seal and final.timestamp_s >= competition.release_from
 
     async def fetch_published_metadata(self, snapshot: Snapshot) -> Metadata:
         """Return the metadata that a project was created with. The owner's later edits never count here."""

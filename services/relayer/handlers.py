@@ -99,6 +99,7 @@ class Api:
             web.get(f"{project}/history", self.on_histories),
             web.get(f"{project}/history/{{account}}", self.on_history),
             *build_upload_routes(f"{project}/labels", self.on_labels, method="PUT"),
+            *build_upload_routes(f"{project}/test-set", self.on_test_set, method="PUT"),
             web.get(f"{project}/labels", self.on_download),
             *build_upload_routes(f"{project}/predictions", self.on_predictions),
             web.get(f"{project}/predictions/{{account}}", self.on_download),
@@ -214,6 +215,10 @@ class Api:
         await self._relayer.leaderboards.put_labels(
             await self._fetch_unlisted(request), partial(self._receive, request), baseline
         )
+        return _respond({})
+
+    async def on_test_set(self, request: web.Request) -> web.Response:
+        await self._relayer.releases.accept(await self._fetch_unlisted(request), partial(self._receive, request))
         return _respond({})
 
     async def on_predictions(self, request: web.Request) -> web.Response:

@@ -24,6 +24,7 @@ from services.relayer.payments import Payments
 from services.relayer.policy import ENCRYPTED_PER_ACCOUNT
 from services.relayer.rankings import Rankings
 from services.relayer.registrations import Registrations
+from services.relayer.releases import Releases, UploadTestSet
 from services.relayer.reminders import Reminders
 from services.relayer.scoring import Scorer
 from services.relayer.subscriptions import SendMail, Subscriptions
@@ -54,6 +55,7 @@ class Relayer:
         *,
         evaluate: Evaluate,
         upload: Upload,
+        upload_test_set: UploadTestSet | None,
         webhooks: HttpClient,
         send_mail: SendMail | None,
     ) -> None:
@@ -69,12 +71,14 @@ class Relayer:
         self.intake = Intake(context, self.models, self.bonds, self.bookings, self.registrations, self.counting)
         self.rankings = Rankings(context, self.leaderboards, self.models)
         self.withdrawals = Withdrawals(context, self.models, self.bonds)
+        self.releases = Releases(context, self.bonds, upload_test_set)
         self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
         self.takedowns = Takedowns(context, self.leaderboards)
         self.write_ups = WriteUps(context, self.takedowns)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,
+            "releases": self.releases.step,
             "scoring": Scorer(context, self.models, self.bookings, evaluate).step,
             "lending": Lender(context, self.models, self.bonds).step,
             "duties": Duties(context, self.models, self.bonds, self.withdrawals, upload).step,
@@ -100,6 +104,7 @@ class Relayer:
             detail=no_bonds or no_entries,
             encrypted_per_account=ENCRYPTED_PER_ACCOUNT - counts_best,
             counts_best=counts_best,
+            has_test_set=self.releases.has_test_set(snapshot.project_id),
             paid=self.context.database.sum_payments(snapshot.project_id),
         )
 

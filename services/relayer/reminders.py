@@ -11,6 +11,7 @@ from services.relayer.context import Context
 from services.relayer.model import describe_model
 from services.relayer.models import UNSCORED, Models
 from services.relayer.rankings import Rankings
+from services.relayer.releases import TEST_SET
 from services.relayer.revocations import fetch_revoked
 from services.relayer.subscriptions import Subscriptions
 from services.relayer.wallet import DAY
@@ -24,6 +25,7 @@ LAST_FRACTION: Final = 3  # the second reminder comes in the last third of the c
 REORG_BLOCKS: Final = 64
 KEPT_BLOCKS: Final = 648_000  # about 90 days, for which a finished leaderboard can be recomputed
 RANKING_SECONDS: Final = 3 * DAY  # after claims close, results wait this long for models that are still unscored
+OWN_RELEASE_SECONDS: Final = 3_600  # a host who has left the test set here is reminded only if it is not out by then
 RESUME: Final = "zarathustra submission resume"
 
 
@@ -67,7 +69,8 @@ class Reminders:
         start, details, owner = snapshot.competition.release_from, snapshot.competition.details, snapshot.project.owner
         is_late = details.release_until - snapshot.now <= (details.release_until - start) / LAST_FRACTION
         kind = f"{'ReleaseClosing' if is_late else 'ReleaseDue'} {start}/{details.checks}"  # a class can be extended
-        is_due = start <= snapshot.now < details.release_until
+        delay = OWN_RELEASE_SECONDS if self._database.measure_file(snapshot.project_id, TEST_SET) else 0
+        is_due = start + delay <= snapshot.now < details.release_until
         if not is_due or not self._subscriptions.is_waiting(owner, snapshot.project_id, kind):
             return
         cause = "Operators could not check your test set" if details.checks else "The deadline has passed"
@@ -163,6 +166,7 @@ class Reminders:
             return
         await self._models.discard_all(self._models.select(project_id, "file != ''"))
         with database.transaction():
+            database.delete_file(project_id, TEST_SET)
             database.write("UPDATE competitions SET is_closed = 1 WHERE project = ?", project_id)
             database.write(
                 "DELETE FROM files WHERE project IN"

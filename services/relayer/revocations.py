@@ -42,7 +42,7 @@ async def fetch_revoked(context: Context, snapshot: Snapshot) -> set[Address]:
 async def require_not_revoked(
     context: Context, snapshot: Snapshot, account: Address, code: SignedCode | None = None
 ) -> None:
-    """Raise Invalid(RELAYER_DECLINED) if an account, or the code that it shows, is revoked."""
+    """Raise Invalid(BAD_ARGUMENT) if an account, or the code that it shows, is revoked."""
     revoked = await fetch_revoked(context, snapshot)
     if account in revoked or (code and code.code in revoked):
-        raise decline(REVOKED)
+        raise Invalid(Reason.BAD_ARGUMENT, REVOKED)

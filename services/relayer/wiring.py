@@ -15,6 +15,7 @@ from services.relayer.duties import Upload
 from services.relayer.handlers import Api, build_middleware
 from services.relayer.policy import Terms, TokenLimits
 from services.relayer.relayer import Relayer
+from services.relayer.releases import UploadTestSet
 from services.relayer.rounds import Rounds
 from services.relayer.settings import Settings
 from services.relayer.subscriptions import SendMail
@@ -60,6 +61,7 @@ class Clients:
     evaluate: Evaluate
     upload: Upload
     send_mail: SendMail | None = None
+    upload_test_set: UploadTestSet | None = None
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
@@ -75,7 +77,13 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         ipfs = await enter(Fetcher(list_endpoints(settings.ipfs_api_url))) if settings.ipfs_api_url else None
         artefacts = GatewayFetcher(pool, ipfs, settings.data_dir / "downloads")
         send_mail = await open_mail(settings.mail_url) if settings.mail_url else None
-        clients = Clients(artefacts, evaluator.evaluate, partial(upload_model, pool, settings), send_mail)
+        clients = Clients(
+            artefacts,
+            evaluator.evaluate,
+            partial(upload_model, pool, settings),
+            send_mail,
+            partial(upload_test_set, pool, settings),
+        )
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))
         # Without the evaluator, the relayer can still register entries and keep its leaderboards.
         runtime.health.tolerate(Reason.EVALUATOR_UNREACHABLE.code)
@@ -120,6 +128,7 @@ async def open_relayer(
                 context,
                 evaluate=clients.evaluate,
                 upload=clients.upload,
+                upload_test_set=clients.upload_test_set,
                 webhooks=webhooks,
                 send_mail=clients.send_mail,
             )
@@ -154,12 +163,18 @@ async def upload_model(
     pool: GatewayPool, settings: Settings, project_id: ProjectId, model: bytes, salt: bytes, is_repeat: bool
 ) -> None:
     """Give a claimed model to the operators' gateways, and to the upload service if there is one."""
+    uploads = _build_uploads(pool, settings, project_id)
+    await (uploads.restore_model if is_repeat else uploads.put_model)(model, salt=salt)
+
+
+async def upload_test_set(pool: GatewayPool, settings: Settings, project_id: ProjectId, test_set: bytes) -> None:
+    await _build_uploads(pool, settings, project_id).put_test_set(test_set)
+
+
+def _build_uploads(pool: GatewayPool, settings: Settings, project_id: ProjectId) -> ProjectUploads:
     networks = tuple(map(ip_network, settings.peer_networks))
     url = settings.upload_url
-    uploads = ProjectUploads(
-        pool, project_id, UploadService(url, project_id, False, networks=networks) if url else None
-    )
-    await (uploads.restore_model if is_repeat else uploads.put_model)(model, salt=salt)
+    return ProjectUploads(pool, project_id, UploadService(url, project_id, False, networks=networks) if url else None)
 
 
 def open_webhook_session(networks: Sequence[str]) -> HttpClient:

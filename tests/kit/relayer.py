@@ -15,7 +15,7 @@ from services.relayer.handlers import Api, build_middleware
 from services.relayer.relayer import Relayer
 from services.relayer.settings import Settings
 from services.relayer.subscriptions import SendMail
-from services.relayer.wiring import Clients, open_relayer
+from services.relayer.wiring import Clients, open_relayer, upload_test_set
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, Contest
 from tests.kit.chain.market import ETHER, SALT, Verdict
@@ -137,7 +137,9 @@ async def run_relayer(
     async def upload(_project_id: ProjectId, model: bytes, _salt: bytes, _is_repeat: bool) -> None:
         await market.artefacts.add(model)
 
-    clients = Clients(market.artefacts, evaluator, upload, send_mail)
+    settings_with_uploads = replace(settings, upload_url=contest.upload_url, peer_networks=("127.0.0.0/8",))
+    release = partial(upload_test_set, None, settings_with_uploads)
+    clients = Clients(market.artefacts, evaluator, upload, send_mail, release)
     async with open_relayer(settings, runtime, rpc or market.rpc, market.deployment, key, clients) as relayer:
         routes, middlewares = Api(relayer).build_routes(), [build_middleware(relayer)]
         app = build_app(runtime.health, runtime.metrics, routes, middlewares=middlewares)

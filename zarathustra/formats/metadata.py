@@ -17,6 +17,7 @@ links because release 0.1.0 rejects unknown keys.
 
 `"releaseKey": "0x…"` is the public key to which a competition's entries are encrypted.
 With `"countsBest": true`, an account's best public score counts by default, and otherwise its latest entries do.
+`"releasedBy": "https://…"` is the relayer that has the test set from the start, and releases it.
 
 An owner can replace the file at any time, but not the terms in it: see `merge_metadata`.
 """
@@ -24,6 +25,7 @@ An owner can replace the file at any time, but not the terms in it: see `merge_m
 import json
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from typing import Final
 from unicodedata import bidirectional, category
@@ -49,6 +51,7 @@ FORUM_LINK: Final = "forum"
 LEADERBOARD: Final = "leaderboard"
 RELEASE_KEY: Final = "releaseKey"
 COUNTS_BEST: Final = "countsBest"
+RELEASED_BY: Final = "releasedBy"
 IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
 WEB_SCHEMES: Final = ("https", "http")
@@ -92,6 +95,7 @@ class Metadata:
     leaderboard: LeaderboardSplit | None = None
     release_key: bytes | None = None
     counts_best: bool = False
+    released_by: str = ""
 
     @property
     def preprocessing_cid(self) -> Cid | None:
@@ -126,6 +130,7 @@ def parse_metadata(raw: bytes) -> Metadata:
         leaderboard=_find_leaderboard(document.get(LEADERBOARD)),
         release_key=_find_release_key(document.get(RELEASE_KEY)),
         counts_best=document.get(COUNTS_BEST) is True,
+        released_by=_find_url(document.get(RELEASED_BY)),
     )
 
 
@@ -161,6 +166,7 @@ def restore_terms(published: Metadata, latest: bytes) -> bytes:
         LEADERBOARD: merged.leaderboard and asdict(merged.leaderboard),
         RELEASE_KEY: merged.release_key and f"0x{merged.release_key.hex()}",
         COUNTS_BEST: merged.counts_best or None,
+        RELEASED_BY: merged.released_by or None,
     }
     return _set_entries(latest, terms)
 
@@ -196,6 +202,13 @@ def declare_counting(raw: bytes) -> bytes:
     if parse_metadata(raw).leaderboard is None or COUNTS_BEST in json.loads(raw):
         return raw
     return _set_entries(raw, {COUNTS_BEST: True})
+
+
+def set_released_by(raw: bytes, url: str) -> bytes:
+    """Return the metadata file with the relayer that gets the test set, or without any if `url` is empty."""
+    if parse_metadata(raw).released_by == url:
+        return raw
+    return _set_entries(raw, {RELEASED_BY: expect_address(url, WEB_SCHEMES) if url else None})
 
 
 def _set_entries(raw: bytes, entries: Mapping[str, object]) -> bytes:
@@ -236,6 +249,13 @@ def _find_leaderboard(value: object) -> LeaderboardSplit | None:
 def _find_release_key(value: object) -> bytes | None:
     """Return the public key, or None if it is malformed. Earlier releases accepted any value under this key."""
     return bytes.fromhex(value[2:]) if isinstance(value, str) and re.fullmatch("0x[0-9a-f]{64}", value) else None
+
+
+def _find_url(value: object) -> str:
+    """Return a URL, or "" if it is malformed. Earlier releases accepted any value under this key."""
+    with suppress(Invalid):
+        return expect_address(value, WEB_SCHEMES)
+    return ""
 
 
 def _parse_links(value: object) -> Mapping[str, str]:

@@ -165,6 +165,10 @@ class RelayerClient:
             "PUT", f"projects/{project_id}/labels", body=labels, header=encode(baseline) if baseline else ""
         )
 
+    async def put_test_set(self, project_id: ProjectId, test_set: bytes) -> None:
+        """Leave the test set with the relayer, which can then read the labels and every entry."""
+        await self.request("PUT", f"projects/{project_id}/test-set", body=test_set)
+
     async def fetch_labels(self, project_id: ProjectId) -> bytes:
         """Download the labels of the public split after the release. Compare their CID with the metadata's."""
         return await self.request("GET", f"projects/{project_id}/labels", max_bytes=MAX_DATA_BYTES)

@@ -47,7 +47,7 @@ class Offer:
 
     `lends` means that it takes models, also where there is no prize. By default it keeps an account's latest
     `encrypted_per_account` encrypted models, which is 0 for a relayer of 0.4.0, and one more if it `counts_best`.
-    `paid` is what it has received for this.
+    `paid` is what it has received for this. If it `has_test_set`, it releases that after the deadline.
     """
 
     registers: bool
@@ -57,6 +57,7 @@ class Offer:
     encrypted_per_account: int = 0
     paid: Wei = Wei(0)
     counts_best: bool = False
+    has_test_set: bool = False
 
 
 class EntryState(StrEnum):

@@ -7,6 +7,7 @@ from typing import Final
 
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
+from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats import entry_traits
@@ -253,6 +254,7 @@ class Brief:
     slots: int = 0  # the entries per account that count in a competition by invitation
     wheel_url: str = ""  # of a portal's client wheel
     is_private: bool = False  # whether the network is
+    released_by: str = ""  # the URL of the relayer that keeps the test set
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -403,6 +405,8 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     funds = f"Unless a relayer pays for you, it needs ETH for gas, and the bond of {brief.bond} to claim."
     payouts = _write_payouts(brief.prize) if brief.prize and not brief.is_class else ""
     rules = rules.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
+    if brief.released_by:
+        rules += "\n\n" + describe_keeper(f"`{brief.released_by}`")
     account = account.format(funds=funds, bond=brief.bond, source=brief.network_source)
     return {"rules": payouts + rules, "account": account, "steps": steps}
 

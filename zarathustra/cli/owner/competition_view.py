@@ -7,7 +7,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.competition import Claim, Competition, Ending, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
-from zarathustra.core.formatting.competitions import OWNER_CAVEAT
+from zarathustra.core.formatting.competitions import OWNER_CAVEAT, describe_keeper
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus
@@ -39,6 +39,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         "competition": describe_progress(project, competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
         "test data": f"{rows}, {'released' if competition.has_data else 'hidden until after the deadline'}",
+        "trust": describe_keeper(found.metadata.released_by) if found.metadata and found.metadata.released_by else "",
         "baseline": _describe_baseline(found, measure),
         "champion": f"{winner}. {luck}".removesuffix(". ") if project.champion_index else "",
         "prize": prize.describe(),

@@ -55,6 +55,7 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "extend": "zarathustra.cli.owner.deadline:extend",
             "pay-relayers": "zarathustra.cli.owner.relayers:pay",
             "release-test-set": "zarathustra.cli.owner.release:release",
+            "leave-test-set": "zarathustra.cli.owner.release:leave",
             "notify": "zarathustra.cli.contributor.free_entry:notify_command",
             "leaderboard": "zarathustra.cli.reader.leaderboard:leaderboard",
             "start-leaderboard": "zarathustra.cli.owner.leaderboard:start",

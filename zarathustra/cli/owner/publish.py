@@ -20,17 +20,20 @@ from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.published import find_website
 from zarathustra.sdk.projects.fees import describe_coverage
 from zarathustra.sdk.projects.quotes import quote_project
 from zarathustra.sdk.publishing.check_report import describe_competition
 from zarathustra.sdk.publishing.folders import (
     LocalProject,
+    declare_release,
     fit_to_network,
     load_project,
     open_project_payment,
     pay_for_project,
     plan_free_entry,
     share_labels,
+    share_test_set,
     validate_unpaid,
 )
 from zarathustra.sdk.publishing.owner import check_engine_rounding
@@ -48,9 +51,16 @@ KEEP_IT: Final = (
 @click.command()
 @click.argument("folder", type=FOLDER)
 @test_set_option
+@click.option(
+    "--leave-test-set/--keep-test-set",
+    "leave",
+    default=None,
+    help="Have a relayer keep the test set and release it, in a class or on a private network. It can then read the "
+    "labels and every entry. By default, only a private network's class does.",
+)
 @payment_options
 @signing_options
-def publish(
+def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     network: Network,
     account: Account,
     folder: Path,
@@ -59,10 +69,11 @@ def publish(
     max_relayer_price: str | None,
     yes: bool,
     as_json: bool,
+    leave: bool | None = None,
 ) -> None:
     """Publish the project in FOLDER: show the cost, ask for confirmation, and pay pool and budget into escrow.
 
-    A hidden test set is not uploaded; only its hash goes on chain. For a competition, you also pay up to two relayers,
+    A hidden test set stays secret; only its hash goes on chain. For a competition, you also pay up to two relayers,
     so that entering is free. If the command is interrupted, run it again: it continues, and pays only once.
     """
     if not yes and (as_json or not sys.stdin.isatty()):
@@ -75,6 +86,7 @@ def publish(
         project = read(network, lambda reader: fit_to_network(reader, local))
     address = account.address
     payment = open_project_payment(network.deployment, address, project)
+    project = declare_release(project, network, leave=leave)
     quote = read(network, lambda reader: quote_project(reader, address, project.terms))
     steps = Steps(as_json=as_json)
     _show_offer(steps, project)
@@ -104,7 +116,9 @@ def publish(
         competition = read(network, lambda reader: reader.holdout.fetch_competition(project_id))
         if relayer := read(network, lambda reader: share_labels(reader, project, project_id, print_warning, paid=paid)):
             steps.add("leaderboard", f"kept by {relayer}", relayer=relayer)
-        _show_next_steps(steps, project, project_id, competition, has_relayers=bool(plan and plan.quotes))
+        keeper = read(network, lambda reader: share_test_set(reader, address, project, project_id, print_warning))
+        steps.add("published", f"project {project_id}", project_id=project_id, released_by=keeper or None)
+        _show_next_steps(steps, network, project, project_id, competition, is_left=bool(keeper))
 
 
 def _show_offer(steps: Steps, project: LocalProject) -> None:
@@ -130,21 +144,34 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
 
 
 def _show_next_steps(
-    steps: Steps, project: LocalProject, project_id: ProjectId, competition: Competition, *, has_relayers: bool
+    steps: Steps,
+    network: Network,
+    project: LocalProject,
+    project_id: ProjectId,
+    competition: Competition,
+    *,
+    is_left: bool,
 ) -> None:
-    steps.add("published", f"project {project_id}", project_id=project_id)
+    if website := find_website(network):
+        steps.add("page", f"{website}/projects/{project_id}", url=f"{website}/projects/{project_id}")
     if project.test_set:
         steps.add("test set", project.test_set_path, test_set=str(project.test_set_path))
         steps.add("keep it safe", wrap(KEEP_IT, indent=INDENT))
     if get_ruleset(competition).has_owner_deadlines:
         details = competition.details
         steps.add("you can cancel", describe_cancel_period(competition), cancel_until=details.cancel_until)
-        steps.add("release by", format_date(details.release_until), release_until=details.release_until)
-    steps.add("then run", f"zarathustra project watch {project_id} --until-open")
-    if competition.slots:
-        steps.add("for join codes", f"zarathustra project invite {project_id} --names FILE")
-    if has_relayers:
-        steps.add("for a reminder", f"zarathustra project notify {project_id} EMAIL_OR_WEBHOOK")
-    if project.test_set:
-        steps.add("after deadline", f"zarathustra project release-test-set {project_id} --wait")
+        release = f"automatic, after {format_date(competition.release_from)}"
+        row = ("release", release) if is_left else ("release by", format_date(details.release_until))
+        steps.add(*row, release_until=details.release_until)
+    is_class = project.terms.is_class
+    commands = (
+        (not is_class, "then run", f"watch {project_id} --until-open"),
+        (competition.slots, "for join links" if is_class else "for join codes", f"invite {project_id} --names FILE"),
+        (project.rules and network.relayers, "for a reminder", f"notify {project_id} EMAIL_OR_WEBHOOK"),
+        (project.test_set and not is_left, "after deadline", f"release-test-set {project_id} --wait"),
+        (is_class, "for the grades", f"grades {project_id} --names FILE"),
+    )
+    for applies, label, command in commands:
+        if applies:
+            steps.add(label, f"zarathustra project {command}")
     steps.finish()

@@ -1,4 +1,4 @@
-"""`zarathustra project release-test-set`: publishes a competition's hidden test set after the deadline."""
+"""`zarathustra project release-test-set` and `leave-test-set`: publish a hidden test set, or have a relayer do so."""
 
 import shlex
 from pathlib import Path
@@ -14,7 +14,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_file
-from zarathustra.sdk.competitions.host.hosting import release_test_set
+from zarathustra.sdk.competitions.host.hosting import leave_test_set, release_test_set
 from zarathustra.sdk.network.config import Network
 
 CHECKING: Final = (
@@ -50,6 +50,20 @@ def release(network: Network, account: Account, project_id: int, file: Path | No
     }
     document = {"project_id": project_id, "data": competition.data, "claims_until": competition.claims_until}
     echo_command_result({**document, "phase": competition.phase}, rows, as_json=as_json)
+
+
+@click.command("leave-test-set")
+@click.argument("project_id", type=ID)
+@click.argument("file", type=FILE, required=False)
+@signing_options
+def leave(network: Network, account: Account, project_id: ProjectId, file: Path | None, as_json: bool) -> None:
+    """Give the test set to the relayer that the rules name, if `project publish` could not. It is safe to repeat.
+
+    FILE is as in `release-test-set`.
+    """
+    host, test_set = account.address, None if file is None else read_file(file, max_bytes=MAX_DATA_BYTES)
+    url = read(network, lambda reader: leave_test_set(reader, host, project_id, test_set))
+    echo_command_result({"project_id": project_id, "released_by": url}, {"test set": f"kept by {url}"}, as_json=as_json)
 
 
 def _describe_next_step(

@@ -178,6 +178,14 @@ def describe_phase(competition: Competition) -> str:
     return text.format_map(_build_template_fields(competition))
 
 
+def describe_keeper(url: str) -> str:
+    """Return the rule of a competition whose host leaves the test set with the relayer at `url`."""
+    return (
+        f"The server at {url} keeps the test set, and releases it after the deadline. Whoever runs that server can "
+        "read the labels and every entry before then."
+    )
+
+
 def explain_stage(
     stage: Stage,
     competition: Competition,

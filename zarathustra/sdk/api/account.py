@@ -159,6 +159,7 @@ class Zarathustra(Connection):
         test_set: str | PathLike[str] | None = None,
         entrants: int = DEFAULT_ENTRANTS,
         max_relayer_price: str | None = None,
+        leave_test_set: bool | None = None,
     ) -> ProjectHandle:
         """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
 
@@ -174,6 +175,8 @@ class Zarathustra(Connection):
             max_relayer_price: The most to pay each relayer, such as "0.2 ETH", or "0" to pay none. A relayer that asks
                 for more is not paid. If omitted, each relayer is paid for as many of the entrants as 0.1 ETH covers,
                 or a tenth of a prize in ETH if that is less.
+            leave_test_set: Have a relayer keep the test set and release it. It can then read the labels and every
+                entry, so a prize on a public network rules this out. By default, only a private network's class does.
 
         Raises:
             Invalid: A check failed, or your balance is too low.
@@ -183,7 +186,11 @@ class Zarathustra(Connection):
 
         hidden, budget = None if test_set is None else Path(test_set), RelayerBudget(entrants, max_relayer_price)
         return self.project(
-            self.act(lambda client, _tickets: publish_folder(client, Path(folder), test_set=hidden, budget=budget))
+            self.act(
+                lambda client, _tickets: publish_folder(
+                    client, Path(folder), test_set=hidden, budget=budget, leave=leave_test_set
+                )
+            )
         )
 
     def withdraw(self, *, token: str | None = None, to: str | None = None) -> Wei:

@@ -32,7 +32,7 @@ def to_value(measure: Measure, score: int | None) -> float | None:
 
 
 def add_values(document: object, measure: Measure) -> Any:
-    """Return a value as JSON, with a `value` beside each `score`, a `best_value` beside each `best_score`, and so on."""
+    """Convert to JSON, with a `value` beside each `score`, a `best_value` beside each `best_score`, and so on."""
     plain = to_json_value(document)
     if isinstance(plain, list):
         return [add_values(one, measure) for one in plain]

@@ -5,6 +5,7 @@ from typing import Final
 
 from zarathustra.core.competition import Rules
 from zarathustra.core.formatting.amounts import format_score
+from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.project import RewardRule
@@ -131,6 +132,8 @@ def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[
         **describe_entry_rules(project.measure, margin=terms.min_gain, invited_entries=terms.invited_entries),
         "deadline": format_date(terms.deadline),
     }
+    if keeper := project.spec.metadata.released_by:
+        rules["trust"] = describe_keeper(keeper)
     if terms.is_class:
         return rules
     return rules | {

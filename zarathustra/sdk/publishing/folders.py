@@ -18,12 +18,15 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.measures import Measure, describe_test_data
+from zarathustra.formats.metadata import set_released_by
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import build_public_split
+from zarathustra.relaying.responses import PROTOCOL
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.host.hosting import (
     is_competition,
+    leave_test_set,
     save_test_set_copy,
     validate_competition,
     validate_competition_terms,
@@ -42,6 +45,8 @@ from zarathustra.sdk.evaluation.preflight import (
     score_on_random_seeds,
 )
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.fees import check_gas
 from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_leaderboard_labels, locate_test_set
@@ -123,15 +128,22 @@ class LocalProject:
 
 
 async def publish_folder(
-    client: Client, folder: Path, *, test_set: Path | None = None, budget: RelayerBudget | None = None
+    client: Client,
+    folder: Path,
+    *,
+    test_set: Path | None = None,
+    budget: RelayerBudget | None = None,
+    leave: bool | None = None,
 ) -> ProjectId:
     """Check and publish the project in a folder. If an earlier call or command was interrupted, this finishes it.
 
     `test_set` is the hidden test set, if it is not next to the folder. A competition's relayers are paid within
-    `budget`. Raises Invalid if a check fails or the account cannot pay for the project itself.
+    `budget`, and `leave` is as in `declare_release`. Raises Invalid if a check fails or the account cannot pay for the
+    project itself.
     """
     project = await fit_to_network(client.reader, load_project(folder, test_set))
     payment = open_project_payment(client.reader.deployment, client.address, project)
+    project = declare_release(project, client.reader.network, leave=leave)
     if not payment.is_begun:
         await validate_unpaid(client.reader, client.address, project)
     for warning in project.warnings:
@@ -141,6 +153,7 @@ async def publish_folder(
     project_id = await pay_for_project(client, project, payment)
     paid = await send_payments(client, project_id, plan, log_notice) if plan else []
     await share_labels(client.reader, project, project_id, log_notice, paid=paid)
+    await share_test_set(client.reader, client.address, project, project_id, log_notice)
     payment.finish()
     return project_id
 
@@ -171,6 +184,37 @@ async def share_labels(
         except ZarathustraError as error:
             retry = f"Try again with `zarathustra project start-leaderboard {project_id}`."
             notify(build_warning(f"The public leaderboard has not started: {error.message}. {retry}"))
+    return ""
+
+
+def declare_release(project: LocalProject, network: Network, *, leave: bool | None) -> LocalProject:
+    """Write into the rules whether the first relayer gets the test set, as a private network's does for a class.
+
+    Open the payment's journal first, so that repeating a command with another choice cannot pay twice.
+    """
+    is_possible = project.rules is not None and bool(network.relayers)
+    if leave is None:
+        leave = is_possible and network.is_private and project.terms.is_class
+    if leave and not is_possible:
+        raise Invalid(Reason.BAD_ARGUMENT, "only a competition that a relayer serves can leave its test set there")
+    if leave and project.terms.max_reward and not network.is_private:
+        raise Invalid(Reason.BAD_ARGUMENT, "a relayer with the test set could take the prize, so release it yourself")
+    metadata = set_released_by(project.artefacts.metadata, network.relayers[0] if leave else "")
+    if metadata == project.artefacts.metadata:
+        return project
+    return replace(project, artefacts=replace(project.artefacts, metadata=metadata))
+
+
+async def share_test_set(
+    reader: Reader, host: Address, project: LocalProject, project_id: ProjectId, notify: Notify
+) -> str:
+    """Leave the test set with the relayer that the rules name, if any. Return its URL, or warn if that fails."""
+    if project.spec.metadata.released_by:
+        try:
+            return await leave_test_set(reader, host, project_id, project.test_set)
+        except ZarathustraError as error:
+            retry = f"Try again with `zarathustra project leave-test-set {project_id}`, or release it yourself."
+            notify(build_warning(f"The relayer does not have the test set: {error.message}. {retry}"))
     return ""
 
 
@@ -282,6 +326,9 @@ async def validate_unpaid(
     await validate_competition(reader, project.artefacts, project.terms)
     await validate_deposit(reader, project.terms)
     await validate_unused(reader, project.test_set)
+    url = project.spec.metadata.released_by
+    if url and (await list_relayers(reader.network, first=url)[0].fetch_info()).protocol < PROTOCOL:
+        raise Invalid(Reason.BAD_ARGUMENT, f"{url} is older than 0.6.0, and cannot keep a test set")
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
         await score_baseline(project, await fetch_block_seconds(reader.rpc))

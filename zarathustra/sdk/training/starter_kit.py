@@ -110,6 +110,7 @@ async def build_starter_kit(
             has_relayer=bool(reader.network.relayers),
             has_release_key=about.release_key is not None,
             counts_best=about.counts_best,
+            released_by=about.released_by,
         )
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:

@@ -14,6 +14,7 @@ from zarathustra.core import gas_costs
 from zarathustra.core.competition import BOND_DIVISOR, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
+from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
@@ -22,6 +23,7 @@ from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.positions import Entries, Position, fetch_entries
 from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.listing import fetch_metadata
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
@@ -58,6 +60,9 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
         "block it.": project.quorum_bps > MIN_QUORUM_BPS,
     }
     found = [text for text, applies in rules.items() if applies]
+    metadata = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
+    if metadata and metadata.released_by:
+        found.append(describe_keeper(metadata.released_by))
     return found if competition.has_check else [*found, await describe_unchecked_sequence(reader.rpc, project)]
 
 

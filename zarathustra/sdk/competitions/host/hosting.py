@@ -22,7 +22,9 @@ from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.polling import wait_for_time
+from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads
 
 
@@ -167,6 +169,23 @@ async def release_test_set(
     competition = await release.run(until_checked=wait)
     await publish_labels(client, project_id)
     return competition
+
+
+async def leave_test_set(reader: Reader, host: Address, project_id: ProjectId, test_set: bytes | None = None) -> str:
+    """Give the test set to the relayer that the published rules name, and return its URL. It is safe to repeat.
+
+    Raises Invalid if the rules name none or the relayer refuses, and Retry if it is down.
+    """
+    test_set = _require_committed_test_set(await reader.holdout.fetch_competition(project_id), test_set)
+    project = await reader.market.fetch_project(project_id)
+    if project.owner != host:  # anybody can publish a competition with the same seal and an earlier deadline
+        raise Invalid(Reason.BAD_KEY, f"only the host of project {project_id} can leave its test set with a relayer")
+    url = (await fetch_published_metadata(reader, project)).released_by
+    if url not in reader.network.relayers:
+        why = f"the rules of project {project_id} let none of this network's relayers have the test set"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: run `project release-test-set` after the deadline")
+    await list_relayers(reader.network, first=url)[0].put_test_set(project_id, test_set)
+    return url
 
 
 def _require_committed_test_set(competition: Competition, test_set: bytes | None) -> bytes:

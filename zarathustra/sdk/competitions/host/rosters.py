@@ -86,10 +86,13 @@ def parse_roster(raw: bytes) -> list[Person]:
         raise Invalid(Reason.UNREADABLE, f"the roster is not a CSV file: {error}") from error
     candidates = [rows[start:] for rows in tables for start in range(min(len(rows), MAX_TITLE_LINES))]
     table = max(candidates, key=lambda rows: _count_headings(rows[0]), default=[[]])
-    # Below the first line, a single word such as "Student" may be somebody's name or role.
-    if _count_headings(table[0]) < (1 if table in tables else 2):
+    # A single word such as "Student" is somebody's name or role if it is below the first line, or repeated.
+    needed = 1 if table in tables and not any(map(_count_headings, table[1:2])) else 2
+    if _count_headings(table[0]) < needed:
         return [Person(clean_text(line)) for line in text.splitlines()]
     header = [_normalize(one) for one in table[0]]
+    if len(header) == 1:  # then a comma is part of a name
+        table = [[", ".join(row)] for row in table]
     people = [_parse_row(dict(zip(header, row, strict=False))) for row in table[1:]]
     people = [one for one in people if one.name not in PLACEHOLDERS]
     # A student of two sections is listed twice. Without an e-mail address or ID, those could be two people.

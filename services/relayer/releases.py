@@ -1,0 +1,91 @@
+"""Keeps the test sets that hosts leave with the relayer, and releases each once its deadline is final."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from services.relayer.bonds import Bonds
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context, Receive
+from services.relayer.duties import MAX_UPLOAD_SECONDS
+from services.relayer.policy import Purpose
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core import gas_costs
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.keccak import keccak
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.unixfs import compute_cid
+
+TEST_SET: Final = "test-set"
+FINALITY_POLL_SECONDS: Final = 30
+
+UploadTestSet = Callable[[ProjectId, bytes], Awaitable[None]]
+"""Gives a test set to the operators. Raises Retry."""
+
+
+class Releases:
+    """The test sets of all competitions. No route returns one. Without `upload`, the relayer takes none."""
+
+    def __init__(self, context: Context, bonds: Bonds, upload: UploadTestSet | None) -> None:
+        self._context = context
+        self._database = context.database
+        self._bonds = bonds
+        self._upload = upload
+
+    def has_test_set(self, project_id: ProjectId) -> bool:
+        return self._database.measure_file(project_id, TEST_SET) > 0
+
+    async def accept(self, snapshot: Snapshot, receive: Receive) -> None:
+        """Store the sealed test set, if the rules say that a relayer has it. Having it identifies the host."""
+        project_id = snapshot.project_id
+        self._context.require_served(snapshot)
+        if not (self._upload and (await self._context.chain.fetch_published_metadata(snapshot)).released_by):
+            raise Invalid(Reason.BAD_TERMS, "the competition's rules do not let this relayer have the test set")
+        if snapshot.phase not in (Phase.REGISTRATION, Phase.AWAITING_TEST_SET):
+            raise Invalid(Reason.WRONG_PHASE, "the test set is released, or the competition has ended")
+        async with receive(MAX_DATA_BYTES) as content:
+            if keccak(await _compute_digest(content)) != snapshot.competition.seal:
+                raise Invalid(Reason.WRONG_TEST_SET, "this is not the test set that the competition was published with")
+            if not self.has_test_set(project_id):
+                self._database.validate_room(project_id, len(content), is_claim=False)
+                with self._database.transaction():
+                    self._database.track(project_id)
+                    self._database.write_file(project_id, TEST_SET, content)
+
+    async def step(self) -> None:
+        await self._context.attend(list(filter(self.has_test_set, self._database.list_open())), self._release_if_due)
+
+    async def _release_if_due(self, snapshot: Snapshot) -> None:
+        if snapshot.phase is not Phase.AWAITING_TEST_SET or self._upload is None:
+            return
+        start, current = snapshot.competition.release_from, self._context.rounds.current
+        if snapshot.now >= start and await self._context.chain.fetch_is_deadline_final(snapshot):
+            await self._release(snapshot, self._upload)
+        else:
+            current.until_time = min(current.until_time, max(start, snapshot.now + FINALITY_POLL_SECONDS))
+
+    async def _release(self, snapshot: Snapshot, upload: UploadTestSet) -> None:
+        """Upload the file before the transaction, which starts the operators' check. A failed check repeats both."""
+        project_id, wallet = snapshot.project_id, self._context.wallet
+        self._bonds.require_unreserved_gas(await wallet.fetch_funds(), gas_costs.TURN)
+        content = self._database.read_file(project_id, TEST_SET)
+        holdout, digest = require_holdout(self._context.chain.deployment, project_id), await _compute_digest(content)
+        try:
+            await wallet.simulate(holdout, "release", project_id, digest)
+        except Invalid:
+            await self._context.send_if_due(snapshot, "prolong")  # the network may be paused, or lack operators
+            raise
+        try:
+            async with asyncio.timeout(MAX_UPLOAD_SECONDS):
+                await upload(project_id, content)
+        except TimeoutError as error:
+            raise Retry(Reason.DROP_BOX_FAILED, "the upload to the operators took too long") from error
+        await wallet.send(project_id, Purpose.DUTY, holdout, "release", project_id, digest)
+
+
+async def _compute_digest(content: bytes) -> bytes:
+    return parse_cid(await asyncio.to_thread(compute_cid, content)).digest

@@ -172,7 +172,7 @@ class Leaderboards:
         )
         uploads = self._database.read_value("SELECT count(*) FROM uploads WHERE project = ?", project_id)
         if max(rows, uploads // UPLOADS_PER_ROW) >= self._settings.entries_per_competition:
-            raise decline("the leaderboard is full, which does not affect the prize")
+            raise decline("the leaderboard is full, which does not affect the result")
         self._database.validate_room(project_id, size, is_claim=False)
 
     def _count_uploads_left(self, project_id: ProjectId, account: Address) -> int:

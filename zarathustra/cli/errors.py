@@ -35,7 +35,7 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
 
 
 def _list_explanations(error: ZarathustraError) -> list[str]:
-    # These explanations are about an operator's evaluation. In a command, the message itself names the cause.
-    general = "" if error.reason in (Reason.BAD_DATA, Reason.BAD_SCORE) else error.reason.long
+    # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
+    general = "" if error.reason in (Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY) else error.reason.long
     general = "" if isinstance(error, Missing) else general
     return [text for text in (general, explain_revert(error), *getattr(error, "__notes__", ())) if text]

@@ -388,7 +388,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     folder = OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER
     rules, account, entering = _choose_templates(brief)
     steps = (COMPETITION_STEPS + entering).format(
-        join=" --join YOUR_CODE" if brief.slots else "",
+        join=" --join YOUR_CODE" if brief.slots and not brief.is_class else "",
         pay_to="" if brief.is_class else " --pay-to YOUR_WALLET",
         counting=_describe_counting(brief),
         folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
@@ -407,7 +407,9 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     rules = rules.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
     if brief.released_by:
         rules += "\n\n" + describe_keeper(f"`{brief.released_by}`")
-    account = account.format(funds=funds, bond=brief.bond, source=brief.network_source)
+    account = account.format(
+        funds=funds, bond=brief.bond, source=brief.network_source, private=" --private" * brief.is_private
+    )
     return {"rules": payouts + rules, "account": account, "steps": steps}
 
 
@@ -426,7 +428,9 @@ def _describe_counting(brief: Brief) -> str:
     if not (brief.slots or (brief.is_free and brief.has_release_key)):
         return "You can submit several times; the best on the test set counts."
     counting = describe_counting(brief.slots or RELAYED_SLOTS, counts_best=brief.counts_best)
-    start = "The host gives you the join code." if brief.slots else "You can submit several times."
+    start = (
+        "The host gives you the join code." if brief.slots and not brief.is_class else "You can submit several times."
+    )
     return f"{start} The result uses {counting}, unless you run `submission choose`."
 
 

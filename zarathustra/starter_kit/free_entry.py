@@ -57,16 +57,16 @@ score all entries, and claim the prize for the best. Operators verify that claim
 {promise}"""
 
 CLASS_RULES: Final = """\
-This competition is by invitation, and has no prize and no bond. Entering takes one command. It registers a hash of
-your entry, and leaves the entry with relayers, encrypted with a key that is released with the test set. The relayers
-then score and rank all entries."""
+This competition is by invitation. Your entries are stored encrypted, and are scored and ranked once the test set is
+released. The host can move the deadline later: `zarathustra project show` has the current one."""
 
 CLASS_ACCOUNT: Final = """\
 ```sh
-zarathustra network add default {source}
+zarathustra account join YOUR_LINK{private}
 ```
 
-You need no key and no ETH: `submit` creates an account."""
+Your join link is your account on every device, so keep it to yourself. If the host sent you a code instead, run
+`zarathustra network add default {source}`, and add `--join YOUR_CODE` to your first `submit`."""
 
 ENCRYPTED_STEPS: Final = """\
 ## 5. Submit before {deadline}

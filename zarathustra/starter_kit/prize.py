@@ -88,7 +88,7 @@ class Prize:
     def describe(self) -> str:
         """Return the prize rule in one sentence."""
         if not self.total:
-            return f"There is no prize: entries are ranked by their {self.measure.name} on the hidden test set."
+            return f"Entries are ranked by their {self.measure.name} on the hidden test set."
         payouts, total = self.list_payouts(), self.format_amount(self.total)
         if not self.measure.kind:  # only the evaluator says whether a margin for luck applies
             return f"The winner gets up to {total}. The exact rule is in the project's files, which are unavailable."

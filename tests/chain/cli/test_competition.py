@@ -84,7 +84,7 @@ async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell
     await contest.warp((await contest.fetch()).release_from)
     wrong = await shell.run("owner", "project", "release-test-set", "1", "training.safetensors", status=1)
     assert "wrong_test_set" in wrong
-    assert "Claims open once" in await shell.run("owner", "project", "release-test-set", "1")
+    assert "Operators first score" in await shell.run("owner", "project", "release-test-set", "1")
     await contest.end_check(Verdict())
     assert "claims until" in await shell.run("owner", "project", "release-test-set", "1")
     assert "never left this machine" in await shell.run("loser", "submission", "resume")

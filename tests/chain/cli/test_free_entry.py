@@ -173,20 +173,20 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
         return [(row["name"], row["evidence"].lower()) for row in rows] == [("Ada", "checked"), ("Bob", "checked")]
 
     run, contest = network.run, await network.publish(f"{INIT} --invited")
-    assert ("--join YOUR_CODE" in network.read_brief(), "withdraw" in network.read_brief()) == (True, False)
+    assert ("account join YOUR_LINK" in network.read_brief(), "withdraw" in network.read_brief()) == (True, False)
     ada, bob = (
         one["code"] for one in json.loads(await run("owner", "project invite 1 --count 2 --json"))["invitations"]
     )
     assert "add --join CODE" in await run("ada", "submission submit 1 good.txt", status=1)
     entered = await run("ada", f"submission submit 1 good.txt --join {ada} --name Ada")
-    assert "You do not have to come back, as long as" in entered
+    assert "You do not have to come back" in entered
     assert "bond" not in entered
     assert "warning" not in entered
     assert "has used this join code" in await run("bob", f"submission submit 1 good.txt --join {ada}", status=1)
 
     address = json.loads(await run("bob", "account show --json"))["address"]
     await contest.market.rpc.call("anvil_setBalance", address, hex(ETHER))
-    assert "pays the gas" not in await run("bob", f"submission submit 1 good.txt --join {bob} --name Bob")
+    assert '"relayer":' not in await run("bob", f"submission submit 1 good.txt --join {bob} --name Bob --json")
     for user in ("ada", "bob"):
         worse = await run(user, "submission submit 1 poor.txt --force")
         assert "does not count, because another of your entries has the best public score" in worse
@@ -208,7 +208,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
     await until(is_ranked)
     assert "too late" in await run("bob", f"submission choose 1 {good}", status=1)
     ranked = await run("bob", "submission resume")
-    assert ("place 2 of 2" in ranked, "There is no prize to claim" in ranked, "warning" in ranked) == (
+    assert ("place 2 of 2" in ranked, "has the ranking" in ranked, "warning" in ranked) == (
         True,
         True,
         False,

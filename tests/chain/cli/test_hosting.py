@@ -3,6 +3,7 @@
 import asyncio
 import csv
 import json
+import os
 import re
 import shlex
 import shutil
@@ -15,15 +16,21 @@ import numpy as np
 import pandas as pd
 import pytest
 import pytest_asyncio
+from aiohttp import web
 from sklearn.linear_model import LinearRegression
+from sklearn.tree import DecisionTreeRegressor
 
+import zarathustra
 from devnet.parts.anvil import Anvil
+from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BEST, ENTRANTS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.command_line import PASSWORD, open_api, run_command
+from tests.kit.forked_cli import fork_command
 from tests.kit.relayer import FUNDS, RELAYER, RunningRelayer, fetch_balance, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.tables import write_credit_table
+from tests.kit.waiting import until, within
 from zarathustra import create_competition
 from zarathustra.core.competition import Choice
 from zarathustra.core.digests import Domain
@@ -31,7 +38,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.relaying.client import RelayedAccount
+from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.host.reuse import validate_unused
+from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
 from zarathustra.sdk.publishing.folders import load_project, publish_folder
@@ -106,6 +115,78 @@ async def test_class_costs_fees_and_the_quote_and_its_join_codes_admit_students(
     await contest.end_check(Verdict())
     assert "project leaderboard 1" in await host.run("release-test-set", "1")
     assert "relayers rank the entries" in await host.run("show", "1")
+
+
+async def test_class_goes_from_a_roster_to_grades_without_a_word_about_money(host: Host, tmp_path: Path) -> None:
+    printed, requests = [], []
+
+    async def run(command: str) -> str:
+        out, err = await run_command(tmp_path, "owner", "project", *command.split())
+        printed.append(out + err)
+        return out
+
+    async def run_student(command: str, *, status: int = 0) -> str:
+        process = await fork_command(command.split(), tmp_path, {**os.environ, "XDG_CONFIG_HOME": str(tmp_path / "s")})
+        printed.append(b"".join(await within(process.communicate())).decode())
+        assert process.returncode == status, printed[-1]
+        return printed[-1]
+
+    async def serve_network(request: web.Request) -> web.Response:
+        requests.append(request.raw_path)
+        return web.Response(text=(tmp_path / "network.json").read_text())
+
+    async def work_during(request):
+        task = asyncio.ensure_future(request)
+
+        async def is_done() -> bool:
+            await host.relayer.relayer.registrations.step()
+            return task.done()
+
+        await until(is_done)
+        return task.result()
+
+    rows = pd.DataFrame({"x": np.random.default_rng(0).uniform(0, 9, 2_100)})
+    rows.assign(y=1_000 * rows["x"] ** 2).to_csv(tmp_path / "rents.csv", index=False)
+    (tmp_path / "roster.csv").write_text(
+        "First name,Last name,Email\nAda,Lovelace,ada@example.org\n=1+1,,al@example.org"
+    )
+    await run("init rents --data rents.csv --target y --holdout 0.3 --baseline linear --deadline 30d --invited")
+    await run("publish rents --leave-test-set --yes")
+    await host.contest.market.certify(Verdict())
+    (app := web.Application()).router.add_get("/{path:.*}", serve_network)
+    async with serve_http(app, "127.0.0.1:0") as port:
+        invite = f"invite 1 --names roster.csv --website http://127.0.0.1:{port}"
+        old, _ = csv.DictReader((await run(invite)).splitlines())
+        ada, _ = csv.DictReader((await run(f"{invite} --replace ada@example.org")).splitlines())
+        assert "has replaced this join link" in await run_student(f"account join {old['link']}", status=1)
+        await run_student(f"account join {ada['link']}")
+        notebook = await asyncio.to_thread(zarathustra.join, ada["link"])
+    assert set(requests) == {"/network.json"}
+    await run("extend 1 40d")
+    await work_during(run_student("submission submit 1 rents/initial.safetensors"))
+    model = DecisionTreeRegressor(max_depth=3).fit(rows, 1_000 * rows["x"] ** 2)
+    await work_during(asyncio.to_thread(notebook.submit, model))
+    assert "keeps the test set" in " ".join((await run_student("project show 1")).split())
+
+    local = load_project(tmp_path / "rents")
+    contest = replace(host.contest, project_id=1)
+    await contest.warp((await contest.fetch()).release_from)
+    await mine(contest.market.rpc, 65)  # until that block is final
+    await host.relayer.work()
+    [scores] = await score_test_set(local.artefacts, local.test_set)
+    await contest.end_check(Verdict(scores.code, scores.champion_score, scores.challenger_score))
+    await host.relayer.work()
+    await run("grades 1 --names roster.csv --output grades.csv")
+    graded, absent = pd.read_csv(tmp_path / "grades.csv").to_dict("records")
+    rmse = (model.predict(rows) - 1_000 * rows["x"] ** 2).std()
+    assert (graded["name"], graded["status"], graded["place"], graded["entries"]) == ("Ada Lovelace", "ranked", 1, 2)
+    assert [graded["final_score"], graded["public_score"]] == pytest.approx([rmse, rmse], rel=0.1)
+    assert (absent["name"], absent["status"], absent["entries"]) == ("'=1+1", "no entry", 0)
+    assert (
+        json.loads(await host.run("leaderboard", "1", "--json"))["final"]["rows"][0]["value"] == graded["final_score"]
+    )
+    assert pd.DataFrame(await asyncio.to_thread(notebook.list_entries))["test_value"].min() == graded["final_score"]
+    assert not re.findall(r"(?i).*\b(?:prize|reward|bond|gas|treasury)s?\b.*", "".join(printed))
 
 
 async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: Path, monkeypatch) -> None:

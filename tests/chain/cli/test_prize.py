@@ -124,7 +124,7 @@ async def test_owner_offers_usdc_and_learns_that_the_win_may_be_luck(owner: Owne
     await contest.entrant(0).holdout.register(1, contest.entrant(0).address, build_commitment(contest, salt))
     await contest.warp((await contest.fetch()).release_from)
     assert "could cancel this competition only until" in await owner.run("close 1")
-    assert "Claims open once operators have scored" in await owner.run("release-test-set 1")
+    assert "Operators first score" in await owner.run("release-test-set 1")
     await contest.end_check(Verdict(champion_score=-500_000, challenger_score=-500_000))
     await win_by_luck(owner, salt)
 

@@ -23,9 +23,9 @@ class ModelFile:
 
 
 def model_argument(command: F) -> F:
-    """Add the argument PARAMETERS and the option --force. The command receives both as `parameters`, a `ModelFile`."""
+    """Add the argument ENTRY and the option --force. The command receives both as `parameters`, a `ModelFile`."""
 
-    @click.argument("parameters", type=FILE)
+    @click.argument("parameters", metavar="ENTRY", type=FILE)
     @click.option(
         "--force",
         is_flag=True,

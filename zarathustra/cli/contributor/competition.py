@@ -36,16 +36,19 @@ async def register_model(
     options = options or EntryOptions()
     entry = await enter_competition(client, tickets, project_id, parameters, options, partial(print_notice, steps))
     ticket, path = entry.ticket, tickets.path / entry.ticket.name
-    steps.add("entry", ticket.parameters_cid, parameters_cid=ticket.parameters_cid, counts=entry.counts)
+    steps.note(parameters_cid=ticket.parameters_cid, counts=entry.counts, ticket=str(path))
+    terms = await fetch_prize_terms(client.reader, project_id)
+    details = Steps(as_json=steps.as_json or not terms.project.max_reward)  # a class has these only in its JSON
+    details.add("entry", ticket.parameters_cid)
     if not entry.counts:
         steps.add("counts", "no; your other entries do")
-    steps.add("ticket", path, ticket=str(path))
-    terms = await fetch_prize_terms(client.reader, project_id)
-    steps.add("prize", wrap(terms.describe(), indent=INDENT))
-    _print_cost(steps, entry, terms)
+    details.add("ticket", path)
+    details.add("prize", wrap(terms.describe(), indent=INDENT))
+    _print_cost(details, entry, terms)
     if entry.holders:
         text = " and ".join(urlsplit(url).netloc for url in entry.holders)
-        steps.add("left with", wrap(text, indent=INDENT), relayers=entry.holders)
+        details.add("left with", wrap(text, indent=INDENT), relayers=entry.holders)
+    steps.note(**details.document)
     if entry.holders and options.pay_to and terms.project.max_reward:
         steps.add("prize goes to", format_address(options.pay_to), pay_to=options.pay_to)
     if entry.placement is not None:

@@ -28,9 +28,9 @@ from zarathustra.sdk.network.config import Network
 @json_option
 @network_option
 def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path | None, as_json: bool) -> None:
-    """Score the file PARAMETERS against the champion with the operators' code. Nothing is sent or paid.
+    """Score the file ENTRY against the champion with the operators' code. Nothing is sent or paid.
 
-    PARAMETERS can be any file that `submission submit` accepts.
+    ENTRY can be any file that `submission submit` accepts.
 
     Until a competition's test set is released, this uses the training rows, or only validates a file of predictions.
     After that, it gives the exact verdict, and the place that the entry would have had. You need no account, and the
@@ -50,7 +50,9 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
         scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
         document |= add_values(scores, terms.measure)
         rows = describe_trial(trial, terms.token)
-        rows |= {} if terms.competition.phase.is_over else {"prize": terms.describe()}
+        rows |= {} if terms.competition.phase.is_over else {terms.label: terms.describe()}
+        if not terms.project.max_reward:
+            rows = {name: text for name, text in rows.items() if name not in ("outcome", "reward")}
     else:
         rows = describe_trial(trial)
     rows |= {"score": model.check.describe()} if model.check else {}

@@ -44,7 +44,7 @@ def consent(
     payer: Address,
     file: Path,
 ) -> None:
-    """Sign an entry for the file PARAMETERS, so that the account PAYER can pay its bond, and write it to FILE.
+    """Sign an entry for the file ENTRY, so that the account PAYER can pay its bond, and write it to FILE.
 
     The submission and its reward stay yours, and FILE reveals nothing about the model. You need no ETH for this. Once
     the bond is paid, reveal the model with `zarathustra submission resume`, or use `sign-reveal` to let the payer do

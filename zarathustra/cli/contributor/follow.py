@@ -30,7 +30,7 @@ from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Retry
-from zarathustra.core.formatting.amounts import Token, format_ether
+from zarathustra.core.formatting.amounts import Token, format_cost, format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project, SubmissionStatus
@@ -86,7 +86,7 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     rows = {
         "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
         "after a miss": f"{kept}; a worse or invalid model loses the bond",
-        "gas": f"at most {format_ether(found.gas_cost)}",
+        "gas": f"at most {format_cost(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
         "gain needed": format_signed_gain(measure, params.min_gain),
         "queue": f"{ahead} ahead",
@@ -106,7 +106,7 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
         "reward": terms.describe(),
     }
     if not project.max_reward:
-        del rows["bond"]
+        rows = {"competition": rows["competition"], terms.label: terms.describe()}
     if competition.slots:
         rows["invitation"] = f"you need a join code, and {competition.slots} of your entries can count"
     if competition.details.guaranteed:

@@ -42,7 +42,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         "trust": describe_keeper(found.metadata.released_by) if found.metadata and found.metadata.released_by else "",
         "baseline": _describe_baseline(found, measure),
         "champion": f"{winner}. {luck}".removesuffix(". ") if project.champion_index else "",
-        "prize": prize.describe(),
+        "prize" if prize.total else "rules": prize.describe(),
         "score to win": "" if competition.phase.is_over else prize.describe_winning_score(),
         **describe_entry_rules(measure, margin=project.params.min_gain, invited_entries=competition.slots),
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",

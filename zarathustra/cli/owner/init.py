@@ -396,7 +396,7 @@ def _echo_estimates(draft: Draft) -> None:
     echo_plain(f"{title} on {validation.rows:,} {kind} rows:")
     echo_table(("method", measure.name, "" if draft.prize == NOTHING else "prize for this score"), rows)
     click.echo()
-    echo_rows({"prize": wrap(draft.describe_gains(), indent=len("prize  "))})
+    echo_rows({"rules" if draft.prize == NOTHING else "prize": wrap(draft.describe_gains(), indent=len("prize  "))})
 
 
 def _format_estimate(draft: Draft, reward: int) -> str:

@@ -206,12 +206,12 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
     about = {}
     if found.metadata:
         about = {"title": found.metadata.title, "about": found.metadata.description}
+    rows: dict[str, object] = {"project": found.project_id, **about, **_describe_updates(found)}
+    rows |= {"status": project.status.name, **details}
+    if found.competition and not params.max_reward:
+        return rows
     return {
-        "project": found.project_id,
-        **about,
-        **_describe_updates(found),
-        "status": project.status.name,
-        **details,
+        **rows,
         "pool left": found.format_amount(project.pool_free),
         "budget left": found.format_amount(project.budget_free),
         **({} if found.covered is None or found.competition else {"enough for": f"{found.covered} more submissions"}),

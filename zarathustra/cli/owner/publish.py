@@ -14,9 +14,9 @@ from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.competition import Competition
 from zarathustra.core.competition.rulesets import get_ruleset
-from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.formatting.amounts import format_cost
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
@@ -90,7 +90,10 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     quote = read(network, lambda reader: quote_project(reader, address, project.terms))
     steps = Steps(as_json=as_json)
     _show_offer(steps, project)
-    steps.add("gas", f"at most {format_ether(quote.gas_cost)}", gas_cost=quote.gas_cost)
+    # A private network's ETH is worth nothing, so its classes have the amounts only in their JSON.
+    costs = Steps(as_json=as_json or (project.terms.is_class and network.is_private))
+    costs.document = steps.document
+    _show_costs(costs, project, quote.gas_cost)
     if not payment.is_begun:
         with showing_progress("scoring the baseline, locally"):
             missing = read(
@@ -99,7 +102,7 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
         if missing is not None:
             steps.add("not tried", f"the evaluator: {missing.long}", not_tried=missing.code)
     if plan := read(network, lambda reader: plan_free_entry(reader, address, project, payment, budget)):
-        show_plan(steps, plan)
+        show_plan(costs if plan.accepted else steps, plan)
     if not yes:
         click.confirm(
             "publish without a paid relayer" if plan and plan.quotes and not plan.accepted else "publish", abort=True
@@ -109,7 +112,7 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
         with showing_progress("uploading the public files and paying"):
             project_id = act(network, key, lambda client: pay_for_project(client, project, payment))
         paid = act(network, key, lambda client: send_payments(client, project_id, plan, print_warning)) if plan else []
-        show_paid(steps, paid)
+        show_paid(costs, paid)
         if plan and plan.higher_limit and not plan.accepted:
             options = f"--entrants {entrants} {plan.higher_limit}"
             steps.add("for free entry", f"zarathustra project pay-relayers {project_id} {options}")
@@ -134,13 +137,18 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
     for warning in project.warnings:
         steps.add("warning", wrap(warning, indent=INDENT))
     steps.note(pool=terms.pool, warnings=project.warnings)
+
+
+def _show_costs(steps: Steps, project: LocalProject, gas_cost: Wei) -> None:
+    terms = project.terms
     if terms.pool:
         steps.add("pool", f"{terms.currency.format(terms.pool)}: pays rewards")
     steps.add("budget", f"{terms.currency.format(terms.budget)}: pays evaluations", budget=terms.budget)
     if gas := project.gas:
         text = f"{terms.currency.format(terms.fee)}: {describe_coverage(terms.fee, gas)}"
-        steps.add("fee", wrap(text, indent=INDENT))
+        steps.add("fee", terms.currency.format(terms.fee) if terms.is_class else wrap(text, indent=INDENT))
         steps.note(fee=terms.fee, gas_price=gas.price, covered_gas_price=gas.compute_break_even(terms.fee))
+    steps.add("transactions" if terms.is_class else "gas", f"at most {format_cost(gas_cost)}", gas_cost=gas_cost)
 
 
 def _show_next_steps(

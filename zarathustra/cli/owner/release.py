@@ -18,8 +18,8 @@ from zarathustra.sdk.competitions.host.hosting import leave_test_set, release_te
 from zarathustra.sdk.network.config import Network
 
 CHECKING: Final = (
-    "Claims open once operators have scored the baseline on it. If they cannot download it, it must be released again, "
-    "which --wait does for you."
+    "Operators first score the baseline on it. If they cannot download it, it must be released again, which --wait "
+    "does for you."
 )
 
 

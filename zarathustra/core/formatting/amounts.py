@@ -131,6 +131,12 @@ def format_ether(amount: Wei) -> str:
     return ETH.format(amount)
 
 
+def format_cost(amount: Wei) -> str:
+    """Format an amount that follows the gas price as ETH, rounded up to four significant digits."""
+    step = 10 ** max(0, len(str(amount)) - 4)
+    return ETH.format(-(-amount // step) * step)
+
+
 def format_payment(token: Address, amount: Wei) -> str:
     """Format an amount when only its token's address is known: in ETH, or in an ERC-20 token's smallest unit."""
     return (ETH if token == ZERO_ADDRESS else Token(token)).format(amount)

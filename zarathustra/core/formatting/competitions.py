@@ -92,7 +92,7 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "Your claim in project {project} has ended without a win: operators did not confirm it, or you missed your "
             "turn. `zarathustra project show {project}` has the details."
         ),
-        Stage.RANKED: "There is no prize to claim. `zarathustra project leaderboard {project}` has the ranking.",
+        Stage.RANKED: "`zarathustra project leaderboard {project}` has the ranking.",
         Stage.MISSED: "The time to register or to claim in project {project} has passed. You paid only gas.",
         Stage.CALLED_OFF: "The competition of project {project} ended without a winner{why}. You keep your bond.",
     }
@@ -159,8 +159,8 @@ _CLASS_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     }
 )
 _HELD_IN_CLASS: Final = (
-    "Your entry is registered in project {project}, and the relayer has it. It is ranked once the test set is "
-    "released. You do not have to come back, as long as one of your relayers keeps running."
+    "Your entry is stored in project {project}, and is ranked after the deadline, {deadline}. You do not have to come "
+    "back."
 )
 _WON_FOR_PAYEE: Final = (
     "You won project {project}. The prize is credited to {payee}, and a relayer sends it there. If it does not arrive, "

@@ -32,6 +32,11 @@ class PrizeTerms:
         prize = build_prize(self.project, self.competition.details.guaranteed, self.token, self.measure)
         return add_baseline(prize, self.metadata, self.baseline_test_score)
 
+    @property
+    def label(self) -> str:
+        """The label of `describe` in a command's output."""
+        return "prize" if self.project.max_reward else "rules"
+
     def describe(self) -> str:
         """Say which score wins, what it earns, and which score earns the whole prize."""
         return self.prize.describe()

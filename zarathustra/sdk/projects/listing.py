@@ -65,6 +65,8 @@ class Listing:
 
 def describe_progress(project: Project, competition: Competition) -> str:
     """Describe a competition's phase in one line. A class has no claims and no winner, but a ranking."""
+    if not project.params.max_reward and competition.phase is Phase.CHECKING:
+        return "the test set is released, and is being checked"
     if project.params.max_reward or not competition.is_released:
         return describe_phase(competition)
     if competition.phase is Phase.CLAIMS:

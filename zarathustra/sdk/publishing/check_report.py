@@ -118,7 +118,11 @@ def _describe(report: CheckReport) -> dict[str, str]:
         **({"pool": f"{terms.currency.format(terms.pool)}: pays rewards"} if terms.pool else {}),
         "budget": f"{terms.currency.format(terms.budget)}: pays {terms.budget // terms.fee} evaluations",
         "fee": _describe_fee(project, tried),
-        **({"gas": f"the fee {describe_coverage(terms.fee, project.gas)}"} if project.gas else {}),
+        **(
+            {"gas": f"the fee {describe_coverage(terms.fee, project.gas)}"}
+            if project.gas and not terms.is_class
+            else {}
+        ),
         **({"not checked": report.not_checked} if report.not_checked else {}),
     }
 
@@ -128,7 +132,7 @@ def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[
     terms, licence = project.terms, project.spec.metadata.licence
     licensed = project.measure.entry.licensed
     rules = {
-        "rewards": describe_rewards(terms, project.measure, baseline),
+        "rules" if terms.is_class else "rewards": describe_rewards(terms, project.measure, baseline),
         **describe_entry_rules(project.measure, margin=terms.min_gain, invited_entries=terms.invited_entries),
         "deadline": format_date(terms.deadline),
     }

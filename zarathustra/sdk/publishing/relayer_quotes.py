@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.core.errors import Invalid, ZarathustraError
-from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, format_ether, split_amount
+from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, format_cost, format_ether, split_amount
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
@@ -70,7 +70,7 @@ class RelayerQuote:
     def describe(self) -> str:
         if self.is_paid:
             return f"{self.url} is paid already" + (f"; it gave no new quote: {self.problem}" if self.problem else "")
-        price = f" asks {format_ether(self.price)}" if self.price or not self.problem else ""
+        price = f" asks {format_cost(self.price)}" if self.price or not self.problem else ""
         price += f" for {self.entrants:,} of the entrants" if self.entrants else ""
         return self.url + price + (f"; not paid: {self.problem}" if self.problem else "")
 
@@ -109,8 +109,9 @@ class FreeEntryPlan:
     def _describe_outcome(self) -> str:
         if self.accepted:
             entrants = max(quote.entrants or self.request.entrants for quote in self.accepted)
-            size = f"{entrants:,}{' more' * self.is_top_up} entrants at today's gas price"
-            cost = f", for about {size}. You pay {format_ether(self.cost)}, which is not refunded" if self.cost else ""
+            size = f"{entrants:,}{' more' * self.is_top_up} entrants"
+            size += " at today's gas price" if self.request.prize else ""
+            cost = f", for about {size}. You pay {format_cost(self.cost)}, which is not refunded" if self.cost else ""
             risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
             if len({quote.address for quote in self.accepted}) < len(self.accepted):
                 risk = " Two relayers name the same account: the network file lists one twice, or one of them lies."
@@ -120,7 +121,7 @@ class FreeEntryPlan:
                     " or run `project pay-relayers --top-up` later."
                 )
             return f"Entry is free to the end{cost}.{risk}"
-        loss = "need ETH for gas, and the bond to claim" if self.request.prize else "need ETH for gas, and get no rank"
+        loss = "need ETH for gas, and the bond to claim" if self.request.prize else "get no rank"
         if not self.quotes:
             return f"Entry is not free, because the network has no relayer. Entrants {loss}."
         return f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}."

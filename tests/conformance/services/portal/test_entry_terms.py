@@ -65,7 +65,7 @@ async def test_class_asks_for_a_join_code_and_mentions_no_money(tmp_path: Path) 
     async with open_edited(tmp_path, events.InvitationsRequired(1, 1), prize=0) as site:
         await site.wait_for("/projects/1", "model.safetensors --join CODE")
         for tab in ("", "/rules", "/enter", "/leaderboard"):
-            page = (await site.wait_for(f"/projects/1{tab}", "There is no prize")).decode()
+            page = (await site.wait_for(f"/projects/1{tab}", "Entries are ranked")).decode()
             assert not [text for text in ("--pay-to", "your bond", "account withdraw", "Model file") if text in page]
         for path in ("/", "/projects/1/manage", "/projects/1/brief", f"/accounts/0x{CONTRIBUTOR.hex()}"):
             assert b"Score your entry and claim" not in await site.wait_for(path, "Second")

@@ -69,7 +69,7 @@ def test_class_deposits_only_fees(tmp_path: Path) -> None:
 
     assert (project.terms.pool, project.terms.budget, project.terms.invited_entries) == (0, 4 * project.terms.fee, 2)
     assert project.leaderboard_labels
-    assert "There is no prize" in draft.describe_gains()
+    assert "Entries are ranked" in draft.describe_gains()
 
 
 @pytest.mark.parametrize("people", [0, -1, 10**12, [], [" "], ["Ada", " ada"]])

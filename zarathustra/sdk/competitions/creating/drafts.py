@@ -168,7 +168,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     rules = describe_entry_rules(measure, margin=prize.min_gain, invited_entries=options.invited_entries)
     if prize != NOTHING:
         rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {measure.entry.licensed}"
-    if options.gas:
+    if options.gas and prize != NOTHING:
         rules["fee"] = f"{options.token.format(fee)}: {describe_coverage(fee, options.gas)}"
     return Draft(
         Artefacts.from_spec(

@@ -299,7 +299,7 @@ class Registrar:
         except ZarathustraError as error:
             if error.reason is not Reason.WRONG_PHASE:
                 address = format_address(self._client.address)
-                error.add_note(f"To enter without a relayer, send a little ETH for gas to {address}, and add --pay.")
+                error.add_note(f"To enter without a relayer, send a little ETH to {address}, and add --pay.")
             raise
 
     async def _confirm(self, relayer: RelayerClient, is_done: Condition, *, is_last: bool) -> None:

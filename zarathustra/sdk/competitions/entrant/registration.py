@@ -347,7 +347,8 @@ async def _find_lender(client: Client, project_id: ProjectId, notify: Notify) ->
     if any(view.offer.lends for view in views):
         return True
     why = views[0].offer.detail if views else errors[0].message
-    notify(build_warning(f"The relayer will not lend you the bond: {why}."))
+    if (await client.reader.market.fetch_stored_project(project_id)).max_reward:
+        notify(build_warning(f"The relayer will not lend you the bond: {why}."))
     return False
 
 

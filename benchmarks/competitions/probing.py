@@ -11,11 +11,12 @@ from typing import Final
 import numpy as np
 
 from zarathustra.formats.metrics import get_metric
-from zarathustra.relaying.public_split import PublicSplit, encode_predictions, round_score
+from zarathustra.relaying.public_split import PublicSplit, encode_predictions, round_public_score
 from zarathustra.scoring.rows import RowScorer
 
 ROWS: Final = (1_024, 5_000)
 UPLOADS: Final = (10, 100, 1_000)  # a day's limit for one key, for one IP address, and for ten addresses
+MARGIN: Final = 1_000  # millionths; well below the leaderboard's step
 NOISES: Final = (0.1, 0.3, 1.0, 3.0)  # in units of the baseline's RMSE
 
 
@@ -25,9 +26,10 @@ def probe(rows: int, noise: float) -> dict[tuple[int, bool], float]:
     labels, signs = random.normal(size=rows), random.choice([-1.0, 1.0], (max(UPLOADS), rows))
     split = PublicSplit(RowScorer(get_metric("rmse")), labels[:, None], None, 1)
     exact = [split.score_exactly(noise * one[:, None]) for one in signs]
+    baseline = split.score_baseline(encode_predictions(np.zeros(rows)), MARGIN)
     gains = {}
     for is_rounded in (False, True):
-        scores = np.array([round_score(score, step) if is_rounded else score for score, step in exact]) / 1e6
+        scores = np.array([round_public_score(*one, baseline) if is_rounded else one[0] for one in exact]) / 1e6
         for uploads in UPLOADS:
             probes, signal = signs[:uploads], scores[:uploads] ** 2 - np.mean(scores[:uploads] ** 2)
             gram = probes @ probes.T

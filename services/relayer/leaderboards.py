@@ -77,6 +77,9 @@ class Leaderboards:
             with self._database.transaction():
                 self._database.track(project_id)
                 self._database.write_file(project_id, LABELS, labels)
+                # It is fixed before the first upload, so that all scores follow one rule.
+                threshold = baseline.threshold if baseline else None
+                self._database.write("INSERT OR IGNORE INTO thresholds VALUES (?, ?)", project_id, threshold)
                 self._database.write(
                     "UPDATE competitions SET split_rows = ? WHERE project = ?", declared.rows, project_id
                 )
@@ -94,7 +97,7 @@ class Leaderboards:
                 self._validate_limits(project_id, request.account, len(file))
                 self._quota.take(snapshot.name_quota(request.account, client))
                 with self._seconds.time():
-                    score = await asyncio.to_thread(split.score, file)
+                    score = await asyncio.to_thread(split.score, file, self.get_baseline(project_id, whole=True))
                 is_shuffled = await asyncio.to_thread(looks_shuffled, split, file)
                 self._validate_limits(project_id, request.account, len(file))  # concurrent uploads passed the first
             self._save(project_id, request, file, score)
@@ -119,12 +122,15 @@ class Leaderboards:
     async def fetch_board(self, snapshot: Snapshot) -> Board:
         """Return a competition's leaderboard. Raises Invalid(NOT_FOUND) if the relayer does not keep it."""
         await self.rows.update_all(snapshot)
-        rows, baseline = self._require_rows(snapshot.project_id), self.get_baseline(snapshot.project_id)
+        rows = self._require_rows(snapshot.project_id)
+        baseline = self.get_baseline(snapshot.project_id, whole=snapshot.competition.is_released)
         return Board(rows, snapshot.competition.is_released, self.list_rows(snapshot), baseline)
 
-    def get_baseline(self, project_id: ProjectId) -> Baseline | None:
+    def get_baseline(self, project_id: ProjectId, *, whole: bool = False) -> Baseline | None:
+        """Return the baseline's score and step. Only the `whole` one has the secret threshold."""
         row = self._database.read_row("SELECT score, step FROM baselines WHERE project = ?", project_id)
-        return None if row is None else Baseline(*row)
+        threshold = self._database.read_value("SELECT score FROM thresholds WHERE project = ?", project_id)
+        return None if row is None else Baseline(row["score"], row["step"], threshold if whole else None)
 
     def list_rows(self, snapshot: Snapshot) -> tuple[BoardRow, ...]:
         rows = self._database.read(

@@ -36,6 +36,7 @@ CREATE TABLE IF NOT EXISTS board (
     project INTEGER, account BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL, file_hash BLOB NOT NULL,
     signature BLOB NOT NULL, PRIMARY KEY (project, account));
 CREATE TABLE IF NOT EXISTS baselines (project INTEGER PRIMARY KEY, score INTEGER NOT NULL, step INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS thresholds (project INTEGER PRIMARY KEY, score INTEGER);
 CREATE TABLE IF NOT EXISTS notes (
     project INTEGER, account BLOB, commitment BLOB, time INTEGER NOT NULL, file_hash BLOB NOT NULL,
     request TEXT NOT NULL, PRIMARY KEY (project, account, commitment));

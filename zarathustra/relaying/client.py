@@ -183,7 +183,8 @@ class RelayerClient:
             path = f"projects/{project_id}/predictions/0x{row.account.hex()}"
             file = await self.request("GET", path, max_bytes=split.max_file_bytes)
             require_signer(row.account, digests.predictions(project_id, keccak(file)), row.signature)
-            rows.append(replace(row, score=await asyncio.to_thread(split.score, file), file_hash=keccak(file)))
+            score = await asyncio.to_thread(split.score, file, board.baseline)
+            rows.append(replace(row, score=score, file_hash=keccak(file)))
         return replace(board, split_rows=split.rows, rows=rank_board(rows))
 
     async def fetch_digests(self) -> Digests:

@@ -24,4 +24,7 @@ def estimate_step(score: int, baseline: Baseline | None) -> int:
 
 
 def is_plausible(baseline: Baseline) -> bool:
-    return abs(baseline.score) <= MAX_SCORE_MICRO and 0 < baseline.step <= MAX_SCORE_MICRO
+    return (
+        max(abs(baseline.score), abs(baseline.threshold or 0)) <= MAX_SCORE_MICRO
+        and 0 < baseline.step <= MAX_SCORE_MICRO
+    )

@@ -50,15 +50,16 @@ class PublicSplit:
         """The size limit of a predictions file."""
         return HEADER_BYTES + 4 * self.rows * self.columns
 
-    def score(self, file: bytes) -> Micro:
+    def score(self, file: bytes, baseline: Baseline | None = None) -> Micro:
         """Return the rounded score of a predictions file. Raises Invalid if it is malformed."""
         score, step = self.score_exactly(self._parse_predictions(file))
-        return round_score(score, step)
+        return round_public_score(score, step, baseline)
 
-    def score_baseline(self, file: bytes) -> Baseline:
+    def score_baseline(self, file: bytes, min_gain: int = 1) -> Baseline:
         """Return the rounded score of the baseline's predictions, with its step. No entrant's step is published."""
         score, step = self.score_exactly(self._parse_predictions(file))
-        return Baseline(round_score(score, step), step)
+        # Without a margin, a change to one row of the baseline would cross the threshold, and reveal that row's label.
+        return Baseline(round_score(score, step), step, Micro(score + min_gain) if min_gain > 1 else None)
 
     def score_exactly(self, outputs: Columns) -> tuple[Micro, int]:
         """Return the unrounded score of a model's outputs, and the step to which the leaderboard rounds it.
@@ -115,6 +116,17 @@ def choose_step(standard_error: int) -> int:
     limit = max(1, standard_error // STEPS_PER_ERROR)
     power = int(10 ** (len(str(limit)) - 1))
     return 5 * power if 5 * power <= limit else power
+
+
+def round_public_score(score: Micro, step: int, baseline: Baseline | None) -> Micro:
+    """Round a score, but show one that beats the baseline by the margin at least one step ahead of it.
+
+    This only moves a boundary between two steps. Finer steps would tell a prober more.
+    """
+    rounded = round_score(score, step)
+    if baseline is None or baseline.threshold is None or score < baseline.threshold:
+        return rounded
+    return Micro(max(rounded, baseline.score + baseline.step))
 
 
 def round_score(score: Micro, step: int) -> Micro:

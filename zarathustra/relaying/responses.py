@@ -143,10 +143,14 @@ class Revocations:
 
 @dataclass(frozen=True)
 class Baseline:
-    """The baseline's rounded score on the public rows, and its rounding step. The owner sends both with the labels."""
+    """The baseline's rounded score on the public rows, and its rounding step. The owner sends both with the labels.
+
+    `threshold` is its exact score plus the competition's margin, if there is one. It is secret until the release.
+    """
 
     score: Micro
     step: int
+    threshold: Micro | None = None
 
 
 @dataclass(frozen=True)

@@ -51,6 +51,15 @@ def test_score_is_the_projects_metric_rounded_to_less_than_its_standard_error(me
     assert split.score(encode_predictions(OUTPUTS)) == round_score(exact, step)
 
 
+def test_gain_of_the_margin_shows_as_one_step_and_a_smaller_one_does_not():
+    split = load()
+    baseline = split.score_baseline(encode_predictions(OUTPUTS), 100)
+    files = [encode_predictions(OUTPUTS + share * (split.targets - OUTPUTS)) for share in (0, 5e-5, 1e-4)]
+    assert {split.score(one) for one in files} == {baseline.score}
+    assert [split.score(one, baseline) - baseline.score for one in files] == [0, 0, baseline.step]
+    assert split.score_baseline(files[0]).threshold is None
+
+
 def test_scores_keep_their_bits():
     assert [load(metric).score(encode_predictions(OUTPUTS)) for metric in ("rmse", "auroc", "accuracy")] == GOLDEN
 

@@ -83,11 +83,11 @@ async def start_leaderboard(
 
 async def score_baseline(reader: Reader, project_id: ProjectId, split: LeaderboardSplit, labels: bytes) -> Baseline:
     """Score the owner's baseline on the public rows, exactly as a relayer scores an entrant's predictions."""
-    cid = (await reader.market.fetch_project(project_id)).params.parameters_cid
-    model = await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+    params = (await reader.market.fetch_project(project_id)).params
+    model = await reader.artefacts.fetch(params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
     spec = await fetch_spec(reader, project_id, "architecture", "evaluator")
     file = await _predict(reader, spec, split, model)
-    return build_public_split(spec, labels, split.rows).score_baseline(file)
+    return build_public_split(spec, labels, split.rows).score_baseline(file, params.min_gain)
 
 
 async def publish_labels(client: Client, project_id: ProjectId) -> None:

@@ -248,5 +248,8 @@ async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board
         wrong = [format_address(row.account) for row in board.rows if row not in recomputed.rows]
         why = "the relayer's leaderboard differs from the scores of the signed predictions"
         raise Invalid(Reason.BAD_SCORE, why, wrong_rows=len(wrong), accounts=" ".join(wrong[:3]), relayer=relayer.url)
-    if board.baseline and board.baseline != await score_baseline(reader, project_id, split, labels):
+    if board.baseline is None:
+        return
+    expected = await score_baseline(reader, project_id, split, labels)
+    if board.baseline not in (expected, replace(expected, threshold=None)):  # release 0.5.0 had no threshold
         raise Invalid(Reason.BAD_SCORE, "the baseline's public score is not the one that the leaderboard shows")

@@ -9,7 +9,7 @@ from tests.kit.relayer import LABELS, add_release_key, predict, register_all, re
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.types import ZERO32
-from zarathustra.relaying.public_split import encode_predictions
+from zarathustra.relaying.public_split import build_public_split, encode_predictions
 from zarathustra.relaying.responses import Baseline, History
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -61,3 +61,16 @@ async def test_published_labels_cannot_set_the_baselines_score(contest):
         await contest.release()
         await running.client.put_labels(1, LABELS, Baseline(-500, 50))
         assert (await running.client.fetch_board(1)).baseline is None
+
+
+async def test_threshold_applies_at_once_but_is_published_only_with_the_labels(prepared):
+    contest, baseline = await prepared.publish(PRIZE_TERMS), Baseline(-10, 5, threshold=-(10**9))
+    async with run_relayer(contest) as running:
+        await running.client.put_labels(1, LABELS, baseline)
+        [entrant] = await register_all(running, contest, [GOOD])
+        placement = await entrant.predict()
+        assert placement.score == -5
+        assert placement.baseline == (await running.client.fetch_board(1)).baseline == Baseline(-10, 5)
+        await contest.release()
+        board, split = await running.client.fetch_board(1), build_public_split(contest.artefacts.spec, LABELS, 256)
+        assert await running.client.recompute_board(1, board, split) == board

@@ -21,6 +21,7 @@ ZOE = Person("Zoë Lee", "007", "zoe@example.org")
             "utf-8",
             [Person("Lee, Zoë", "007")],
         ),
+        ("Name;Vorname\nJanssen;Jan\n", "utf-8", [Person("Jan Janssen")]),
         ("Name\nLee, Zoë\nLee, Al\n", "utf-8", [Person("Lee, Zoë"), Person("Lee, Al")]),
         ("Lee, Zoë\n\nStudent\n", "utf-8", [Person("Lee, Zoë"), Person("Student")]),
         ("Al,Student\nBo,Student\n", "utf-8", [Person("Al,Student"), Person("Bo,Student")]),

@@ -127,5 +127,5 @@ def _parse_row(row: Mapping[str, str]) -> Person:
         return clean_text(next(filter(None, cells), ""))
 
     first, last = get("first"), get("last") or get("name")  # beside a first name, "Name" can be the surname
-    name = get("name") if first in get("name") else ""
+    name = get("name") if {*first.split()} < {*get("name").split()} else ""
     return Person(name or f"{first} {last}".strip() or get("email") or get("id"), get("id"), get("email"))

@@ -128,8 +128,8 @@ def submit(
 
     In a competition, this registers your entry's hash, and prints your score and place on the public leaderboard. If
     you have no ETH, a relayer pays the gas, and if you have no key, one is created. With --pay-to, and in a competition
-    without a prize, there is nothing more to do. Otherwise the entry stays on your machine, and you must run
-    `zarathustra submission resume --wait` once the test set is released.
+    without a prize, a relayer does the rest, as long as it keeps running. Otherwise the entry stays on your machine,
+    and you must run `zarathustra submission resume --wait` once the test set is released.
 
     In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the entry
     cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the

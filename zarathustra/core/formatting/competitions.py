@@ -160,7 +160,7 @@ _CLASS_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
 )
 _HELD_IN_CLASS: Final = (
     "Your entry is stored in project {project}, and is ranked after the deadline, {deadline}. You do not have to come "
-    "back."
+    "back, as long as the server that has it keeps running."
 )
 _WON_FOR_PAYEE: Final = (
     "You won project {project}. The prize is credited to {payee}, and a relayer sends it there. If it does not arrive, "

@@ -6,6 +6,7 @@ from random import Random
 from tests.kit.free_entry.contest import HOST_KEY, Contest
 from tests.kit.people.world import Terms, World
 from tests.kit.scoring.artefacts import square_parameters
+from zarathustra.core.digests import Domain
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.tensor_file import add_metadata
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
@@ -13,7 +14,7 @@ from zarathustra.sdk.competitions.entrant.entering import Entrant
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
 from zarathustra.sdk.competitions.entrant.positions import list_tickets
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition
-from zarathustra.sdk.competitions.host.invitations import invite
+from zarathustra.sdk.competitions.host.invitations import derive_join_code
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.contributor import create_entry_ticket
 from zarathustra.sdk.submissions.retrying import Notice
@@ -88,7 +89,10 @@ class Person:
     async def _enter(self, device: int, file: File) -> None:
         project_id, notices = self.contest.project_id, list[Notice]()
         if self.terms.slots and not self._code:
-            self._code = (await invite(self._world.open_client(HOST_KEY), project_id, self._number + 1))[-1].code
+            deployment = self.client.reader.deployment
+            domain = Domain(deployment.chain_id, deployment.find_holdout(project_id).address)
+            sign = self._world.open_client(HOST_KEY).sign
+            self._code = derive_join_code(domain, project_id, str(self._number + 1), sign).encode()
         commitment = (await create_entry_ticket(self.client, project_id, compute_cid(file.content))).commitment
         self.files[commitment] = file
         self.wallets.add(self._wallet)

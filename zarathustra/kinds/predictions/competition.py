@@ -155,7 +155,7 @@ def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
     chosen = get_metric(evaluator["metric"])
 
     options.progress("looking for leaked labels")
-    warnings += find_leaks(solution, labels, files, test)
+    warnings += find_leaks(solution, labels, files, test, has_classes=bool(setup.target.classes))
     if test is not None and len(board):
         warnings += warn_about_shared_groups(test, training, labels, hidden=hidden, board=board)
     return _Layout(

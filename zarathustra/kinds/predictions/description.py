@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from typing import Final
 
+from zarathustra.core.formatting.sentences import join_names
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.metrics import Metric
@@ -19,7 +20,6 @@ LOOKS_SHUFFLED: Final = (
     "beside its own id, and that it refers to the right class."
 )
 OTHER_CLASS: Final = "(any other)"  # a last class that no row has, so that an entry can predict an unlisted one
-MAX_NAMES: Final = 8
 
 FOLDER: Final = """\
 The owner's files are in `{data}/`. Use any method and any hardware, and write `{predictions}` beside
@@ -76,12 +76,12 @@ def describe_columns(setup: PredictionFiles, metric: Metric) -> str:
     last = repr(classes[-1]) if classes else ""
     meaning = {
         Form.NUMBER: "the predicted number",
-        Form.CLASS: f"the predicted class ({_join(classes, 'or')})",
+        Form.CLASS: f"the predicted class ({join_names(classes, 'or')})",
         Form.SCORE: f"the probability of the class {last}, or any score that rises with it",
         Form.PROBABILITY: f"the probability of the class {last}",
         Form.PROBABILITIES: "the probability of each class",
     }[choose_form(setup, metric)]
-    return f"the columns {_join([setup.id_column, *list_columns(setup, metric)], 'and')}, for {meaning}"
+    return f"the columns {join_names([setup.id_column, *list_columns(setup, metric)])}, for {meaning}"
 
 
 def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metric) -> str:
@@ -94,10 +94,3 @@ def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metri
         links=LINKS.format(links=links) if links else "",
         project_id=project_id,
     )
-
-
-def _join(names: Sequence[str], word: str) -> str:
-    shown = list(map(repr, names))
-    if len(shown) > MAX_NAMES:
-        shown = [*shown[: MAX_NAMES - 1], f"{len(shown) - MAX_NAMES + 1:,} more"]
-    return f"{', '.join(shown[:-1])} {word} {shown[-1]}" if shown else ""

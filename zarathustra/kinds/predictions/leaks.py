@@ -9,10 +9,12 @@ import numpy as np
 import pyarrow.compute as pc
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.sentences import join_names
 from zarathustra.datasets.features import Rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, sample_row_mask
-from zarathustra.formats.preprocessing import Array, is_present
+from zarathustra.drafting.leakage import MAX_TARGETS, MAX_TERMS, find_formulas
+from zarathustra.formats.preprocessing import Array, Columns, is_present
 from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, read_texts, sort_ids
 from zarathustra.kinds.predictions.public_tables import PublicTestTable, iter_tables, list_id_columns
 from zarathustra.kinds.predictions.solution import Solution
@@ -26,7 +28,7 @@ COPIED: Final = 0.98  # the share of the variance that a copy of the labels expl
 
 
 def find_leaks(
-    solution: Solution, targets: Array, files: Mapping[str, Path], test: PublicTestTable | None
+    solution: Solution, targets: Array, files: Mapping[str, Path], test: PublicTestTable | None, *, has_classes: bool
 ) -> list[str]:
     """Return a warning for each way in which public files reveal labels. `targets` has a row for each id, or NaN."""
     warnings = []
@@ -40,27 +42,34 @@ def find_leaks(
         warnings.append("The folder of each test file gives away its label. Move the test files into one folder.")
     for name, raw in iter_tables(files, solution.id_column):
         with suppress(Invalid):
-            warnings += _check_table(name, raw, solution, targets, None if test and test.name == name else test)
+            other = None if test and test.name == name else test
+            warnings += _check_table(name, raw, solution, targets, other, has_classes=has_classes)
     return warnings
 
 
 def _check_table(
-    name: str, raw: RawTable, solution: Solution, targets: Array, test: PublicTestTable | None
+    name: str, raw: RawTable, solution: Solution, targets: Array, test: PublicTestTable | None, *, has_classes: bool
 ) -> list[str]:
-    copied = "The column {!r} of {} gives away the hidden labels. Remove it before you publish."
     warnings = []
     for number, (id_column, rows) in enumerate(_list_alignments(raw, solution, test)):
         if len(np.unique(rows[rows >= 0])) < MIN_ROWS:
             continue
         is_first = mark_first_matches(rows)
         matched, known = raw.keep(is_first, {}), rows[is_first]
-        for column in raw.cells.column_names:
-            if column != id_column and _is_copy(matched, column, targets[known]):
-                return [copied.format(column, name)]
+        columns = _parse_inputs(matched, [id_column])
+        if leaks := _find_leaking_columns(columns, targets[known], has_classes=has_classes):
+            return [_describe_leak(one, name) for one in leaks]
         if number == 0 and _follows_order(targets[known]) and not _is_sorted(known, solution.ids):
             advice = "Shuffle them, unless they are a time series."
             warnings = [f"The order of the rows in {name} predicts their labels. {advice}"]
-    return [copied.format(one, name) for one in _list_reordered_labels(raw, solution)][:1] or warnings
+    return [_describe_leak([one], name) for one in _list_reordered_labels(raw, solution)][:1] or warnings
+
+
+def _describe_leak(columns: Sequence[str], table: str) -> str:
+    names = f"{join_names(columns, limit=MAX_TERMS)} of {table}"
+    if len(columns) == 1:
+        return f"The column {names} gives away the hidden labels. Remove it before you publish."
+    return f"The columns {names} give away the hidden labels. Remove them before you publish."
 
 
 def _list_alignments(raw: RawTable, solution: Solution, test: PublicTestTable | None) -> Iterator[tuple[str, Rows]]:
@@ -99,13 +108,29 @@ def _is_sorted(rows: Rows, ids: Sequence[str]) -> bool:
     return bool((np.diff(np.argsort(sort_ids(ids))[rows]) >= 0).all())
 
 
-def _is_copy(raw: RawTable, name: str, labels: Array) -> bool:
-    with suppress(Invalid):
-        values = parse_column(raw, name)[0]
-        if len(known := np.flatnonzero(is_present(values))) >= MIN_ROWS:
-            sample = known[sample_row_mask(len(known), SAMPLE_ROWS)]
-            return _explain(values[sample], labels[sample]) >= COPIED
-    return False
+def _parse_inputs(raw: RawTable, id_columns: Sequence[str]) -> Columns:
+    columns = {}
+    for name in (name for name in raw.cells.column_names if name not in id_columns):
+        with suppress(Invalid):
+            columns[name] = parse_column(raw, name)[0]
+    return columns
+
+
+def _find_leaking_columns(columns: Columns, labels: Array, *, has_classes: bool) -> list[list[str]]:
+    """Return the columns that are copies of a label, and each set of others from which one can be computed."""
+    copies = [name for name, values in columns.items() if _is_copy(values, labels)]
+    found = [copies] if copies else []
+    for target in labels.T[:MAX_TARGETS]:
+        others = {name: values for name, values in columns.items() if not any(name in one for one in found)}
+        found += find_formulas(others, target, has_classes=has_classes)
+    return found
+
+
+def _is_copy(values: Array, labels: Array) -> bool:
+    known = np.flatnonzero(is_present(values))
+    sample = known[sample_row_mask(len(known), SAMPLE_ROWS)]
+    is_copy = _explain(values[sample], labels[sample]) >= COPIED
+    return is_copy or (0 < len(known) < len(values) and _explain(1.0 * is_present(values), labels) >= COPIED)
 
 
 def _is_in_folder_names(solution: Solution, targets: Array, names: Sequence[str]) -> bool:

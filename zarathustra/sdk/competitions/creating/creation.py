@@ -14,9 +14,11 @@ from zarathustra.datasets.tokens import is_text_file
 from zarathustra.drafting.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.drafting.baselines.validation import require_useful_own_model, warn_about_useless_baseline
 from zarathustra.drafting.labels import Encoded, check_target_precision
+from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
-from zarathustra.formats.preprocessing import Array, Media, Supervised, list_targets
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing import Array, Media, Supervised, Tabular, list_targets
 from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.predictions.competition import build_prediction_parts
@@ -110,6 +112,10 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     problem = build_problem(layout.architecture, fitted, training, evaluator, folds)
     targets = {name: table.columns[name] for name in (table.target, *list_targets(fitted)[1:])}
     warnings = check_target_precision(fitted, take_rows(targets, layout.public), table.target)
+    used = set(get_kind(fitted).input_names)
+    inputs = {name: values for name, values in table.columns.items() if clean_text(name) in used}
+    if isinstance(fitted, Tabular):
+        warnings += warn_about_leakage(inputs, targets, layout.split, has_classes=bool(fitted.target.classes))
     warnings += check_test_set(problem, hidden, notes)
     if baseline := layout.own_model:
         validation = validate_own_model(problem, baseline, options.progress)

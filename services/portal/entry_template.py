@@ -42,6 +42,7 @@ class EntryTemplate(msgspec.Struct, frozen=True, rename="camel"):
     classes: tuple[str, ...]
     class_count: int
     form: str
+    top_k: int
     is_nonnegative: bool
     max_value: float
     rows: int
@@ -100,6 +101,7 @@ def build_template(spec: ProjectSpec, public_inputs: bytes) -> EntryTemplate:
         classes=tuple(list_classes(setup)),
         class_count=len(setup.target.classes),
         form=choose_form(setup, metric).name,
+        top_k=metric.top_k,
         is_nonnegative=metric.needs_nonnegative_target,
         max_value=MAX_OUTPUT * declared.output_specs[0].scale,
         rows=rows,

@@ -32,7 +32,7 @@ from zarathustra.formats.ops.operations import (
     Operation,
     PerAxis,
 )
-from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -207,7 +207,7 @@ def build_evaluator() -> Schema:
 
 def build_holdout_evaluator() -> Schema:
     """Build the JSON Schema of `evaluator/2`, and of later formats with a hidden test set."""
-    hidden = {"rows": _whole(holdout.MIN_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
+    hidden = {"rows": _whole(holdout.MIN_CLASS_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
     added: dict[str, dict[str, Any]] = {
         "gain": {
             "enum": list(holdout.GAINS),
@@ -223,7 +223,7 @@ def build_holdout_evaluator() -> Schema:
         holdout.FORMAT,
         "The evaluator of a competition, which scores models on a hidden test set.",
         {
-            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5]},
+            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6]},
             "data": _build_data() | {"description": "the public training file"},
             "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
             "inputs": {
@@ -245,7 +245,12 @@ def build_holdout_evaluator() -> Schema:
         required=("format", "data", "holdout", "inputs", "target", "metric"),
     )
     older = {"metric": {"enum": list(goals.HOLDOUT_METRICS)}, **dict.fromkeys(added, False)}
-    return {**schema, "if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}}
+    small = {"properties": {"format": {"const": EVALUATOR_6}, "gain": {"const": holdout.PLAIN}}, "required": ["gain"]}
+    rules = [
+        {"if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}},
+        {"if": small, "else": {"properties": {"holdout": {"properties": {"rows": {"minimum": holdout.MIN_ROWS}}}}}},
+    ]
+    return {**schema, "allOf": rules}
 
 
 def _build_changes(bound: Schema) -> Schema:

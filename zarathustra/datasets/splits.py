@@ -9,7 +9,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows
-from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_ROWS
+from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_CLASS_ROWS, MIN_ROWS
 from zarathustra.formats.preprocessing import Array
 
 MAX_HIDDEN_ROWS: Final = 15_000  # only the default for callers of release 0.3.0; ours pass what operators can score
@@ -38,29 +38,38 @@ class Split:
     leaderboard: Rows = field(default_factory=lambda: np.empty(0, np.int64))
 
 
-def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS) -> int:
+def count_hidden_rows(
+    rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS, min_rows: int = MIN_ROWS
+) -> int:
     """Return the number of test rows for the holdout fraction `share`, at most `most`.
 
-    If the fraction gives fewer than MIN_ROWS, it is increased, but not beyond half of the rows. Raises
+    If the fraction gives fewer than `min_rows`, it is increased, but not beyond half of the rows. Raises
     Invalid(BAD_DATA) if the test set would still be too small, or fewer than `spare` rows would remain for training.
     """
-    if most < MIN_ROWS:
-        raise _bad_data_error(f"the rows are too large: only {most:,} fit into a test set, which needs {MIN_ROWS}")
-    if rows < MIN_ROWS + spare:
+    advice = suggest_class(rows - spare, min_rows)
+    if most < min_rows:
+        raise _bad_data_error(f"the rows are too large: only {most:,} fit into a test set, which needs {min_rows}")
+    if rows < min_rows + spare:
         raise _bad_data_error(
-            f"the data has {rows:,} usable rows, but a hidden test set needs at least {MIN_ROWS + spare}"
+            f"the data has {rows:,} usable rows, but a hidden test set needs at least {min_rows + spare}{advice}"
         )
-    hidden = min(most, max(round(share * rows), min(MIN_ROWS, rows // 2)))
-    if hidden < MIN_ROWS:
-        needed = -(-100 * MIN_ROWS // rows) / 100
+    hidden = min(most, max(round(share * rows), min(min_rows, rows // 2)))
+    if hidden < min_rows:
+        needed = -(-100 * min_rows // rows) / 100
         raise _bad_data_error(
-            f"a test set needs {MIN_ROWS} of the {rows:,} rows: add rows, or use --holdout {needed:g}"
+            f"a test set needs {min_rows} of the {rows:,} rows: add rows, or use --holdout {needed:g}{advice}"
         )
     if rows - hidden < spare:
         raise _bad_data_error(
             f"--holdout {share:g} leaves {rows - hidden:,} rows for training, which needs at least {spare}"
         )
     return hidden
+
+
+def suggest_class(rows: int, min_rows: int) -> str:
+    """Return a sentence for the end of an error about too few rows, if a class could hide enough of them."""
+    advice = f". A class (--invited without --prize) needs only {MIN_CLASS_ROWS} hidden rows"
+    return advice if rows >= MIN_CLASS_ROWS and min_rows > MIN_CLASS_ROWS else ""
 
 
 def split_at_random(rows: Rows, classes: Array | None, count: int, *, seed: int = 0) -> Split:
@@ -80,7 +89,7 @@ def split_at_random(rows: Rows, classes: Array | None, count: int, *, seed: int 
     return Split(shuffle(rows[order[~is_hidden]]), shuffle(rows[order[is_hidden]]))
 
 
-def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
+def split_by_group(rows: Rows, groups: Array, count: int, *, min_rows: int = MIN_ROWS) -> Split:
     """Split rows into training and test sets so that no group is in both. Each group's rows stay adjacent.
 
     The test set gets up to `count` rows, or more if it would otherwise be below the minimum size. Scoring cuts the test
@@ -94,10 +103,10 @@ def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
     largest = 2 * count // BLOCKS
     eligible = order[sizes[order] <= largest]
     totals = np.cumsum(sizes[eligible])
-    chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, MIN_ROWS) + 1)]
-    if len(chosen) < BLOCKS or sizes[chosen].sum() < MIN_ROWS:
+    chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, min_rows) + 1)]
+    if len(chosen) < BLOCKS or sizes[chosen].sum() < min_rows:
         raise _bad_data_error(
-            f"--group: the test set needs at least {BLOCKS} groups of at most {largest:,} rows, and {MIN_ROWS} rows in "
+            f"--group: the test set needs at least {BLOCKS} groups of at most {largest:,} rows, and {min_rows} rows in "
             f"all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only {len(chosen):,} can be "
             "hidden. Raise --holdout, or group by a finer column"
         )
@@ -109,17 +118,17 @@ def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
     return Split(rows[adjacent[~is_hidden]], rows[adjacent[is_hidden]], notes)
 
 
-def split_by_time(rows: Rows, times: Array, count: int, *, most: int) -> Split:
+def split_by_time(rows: Rows, times: Array, count: int, *, most: int, min_rows: int = MIN_ROWS) -> Split:
     """Split rows by time: the latest rows, about `count` and at most `most`, become the test set, in time order.
 
     Rows with the same time are never separated. Raises Invalid(BAD_DATA) if that makes such a split impossible.
     """
     order = np.argsort(times, kind="stable")
     counts = len(rows) - np.append(0, _find_boundaries(times[order]))
-    allowed = counts[(counts >= MIN_ROWS) & (counts <= most) & ((counts < len(rows)) | (counts == count))]
+    allowed = counts[(counts >= min_rows) & (counts <= most) & ((counts < len(rows)) | (counts == count))]
     if not len(allowed):
         raise _bad_data_error(
-            f"--time: rows with the same time must stay together, and no cut hides {MIN_ROWS} to {most:,} of them. "
+            f"--time: rows with the same time must stay together, and no cut hides {min_rows} to {most:,} of them. "
             f"The column has {len(counts):,} distinct values: use a finer one"
         )
     cut = len(rows) - allowed[np.abs(allowed - count).argmin()]

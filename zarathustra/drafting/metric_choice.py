@@ -10,9 +10,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.tables.cells import BOOLEANS
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, MAX_TARGETS
-from zarathustra.formats.metrics import MEAN_ACCURACY, METRICS, Metric, Task, get_metric
+from zarathustra.formats.metrics import MEAN_ACCURACY, METRICS, Metric, Task, abbreviate_metrics, get_metric
 from zarathustra.formats.preprocessing import Array, Target, match_categories
-from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
 
 # Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
 IMBALANCE: Final = 1.5
@@ -33,7 +32,7 @@ def choose_scoring(
     if why := _find_task_problem(chosen, target) or _find_value_problem(chosen, target, targets, is_raw=is_raw):
         raise Invalid(Reason.BAD_SETTING, f"--metric {chosen.option} {why}")
     count = targets[0].size
-    if count == 1 and (chosen.joins_targets or metric == MEAN_ACCURACY):
+    if count == 1 and (chosen.needs_tags or metric == MEAN_ACCURACY):
         raise Invalid(Reason.BAD_SETTING, f"--metric {metric} is for a --solution with several columns of 0 and 1")
     if count > MAX_TARGETS:
         raise Invalid(Reason.BAD_SETTING, f"a competition can have at most {MAX_TARGETS} targets")
@@ -43,7 +42,7 @@ def choose_scoring(
         "weight": weight,
     }
     added = {key: value for key, value in options.items() if value is not None}
-    version = EVALUATOR_5 if chosen.since == 5 else EVALUATOR_4
+    version = f"evaluator/{max(chosen.since, 4)}"
     is_new = added or chosen.name not in HOLDOUT_METRICS
     return {**({"format": version} if is_new else {}), "metric": chosen.name, **added}
 
@@ -66,6 +65,8 @@ def _find_task_problem(metric: Metric, target: Target) -> str:
         return f"is for classes, but {name} is numeric: use {_list_options(0)}, or add --classes"
     if metric.is_binary and classes > 2:
         return f"is for two classes, but {name} has {classes}: use {_list_options(classes)}"
+    if 0 < classes <= metric.top_k:
+        return f"needs one target with more than {metric.top_k} classes, but {name} has {classes}"
     if metric.is_ordinal and classes > 2 and not _are_ascending_numbers(target.classes):
         advice = f"replace those of {name} with numbers, such as 1, 2 and 3, and add --classes"
         return f"needs to know the order of the classes: {advice}"
@@ -74,8 +75,10 @@ def _find_task_problem(metric: Metric, target: Target) -> str:
 
 def _list_options(classes: int) -> str:
     task = Task.CLASSIFICATION if classes else Task.REGRESSION
-    fitting = (one for one in METRICS.values() if one.task is task and not one.joins_targets)
-    *others, last = (one.option for one in fitting if not (one.is_binary and classes > 2))
+    fitting = (one for one in METRICS.values() if one.task is task and not one.needs_tags)
+    *others, last = abbreviate_metrics(
+        one.option for one in fitting if not (one.is_binary if classes > 2 else one.top_k)
+    )
     return f"{', '.join(others)} or {last}"
 
 

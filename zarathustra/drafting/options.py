@@ -16,6 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Wei
 from zarathustra.drafting.baselines.validation import Progress
 from zarathustra.formats import metrics
+from zarathustra.formats.evaluators.holdout import MIN_CLASS_ROWS, MIN_ROWS
 from zarathustra.formats.metadata import MAX_TITLE
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.formats.release_key import KeyPair, generate_key_pair
@@ -26,6 +27,7 @@ from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
 METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model} | {
     metrics.MEAN_ACCURACY: "accuracy"
 }
+METRIC_LIST: Final = ", ".join(metrics.abbreviate_metrics(METRICS))
 BASELINES: Final = ("best", "linear")
 IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
 LICENCE: Final = "Apache-2.0"
@@ -112,7 +114,7 @@ class Options:
             (0 < self.holdout <= 1, "--holdout is the share of rows to hide, such as 0.3"),
             (self.deadline > 0, "a competition needs a --deadline"),
             (self.group is None or self.time is None, "--group and --time cannot be combined"),
-            (self.metric in (None, *METRICS), f"--metric must be one of {', '.join(METRICS)}"),
+            (self.metric in (None, *METRICS), f"--metric must be one of {METRIC_LIST}"),
             (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
             (self.model is None or self.baseline == "best", "your own file is the baseline, so leave out --baseline"),
             (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),
@@ -153,6 +155,11 @@ class Options:
     def has_leaderboard(self) -> bool:
         """Whether to set rows aside for a public leaderboard. A ranking by score says little about proven gains."""
         return self.is_plain_gain
+
+    @property
+    def min_hidden_rows(self) -> int:
+        """The size of the smallest test set. Luck costs no money in a class."""
+        return MIN_CLASS_ROWS if self.is_invited and self.prize is None else MIN_ROWS
 
     @property
     def invited_entries(self) -> int:

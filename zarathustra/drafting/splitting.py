@@ -58,18 +58,21 @@ def split_rows(
     depends on the number of a model's `outputs` per row.
     """
     known = rows if keys is None else rows[is_present(keys[rows])]
-    count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)
+    # A smaller test set needs a newer evaluator format, so a class gets one only if its data is too small otherwise.
+    is_small = max(len(known) // 2, round(options.holdout * len(known))) < MIN_ROWS
+    min_rows, spare = options.min_hidden_rows if is_small else MIN_ROWS, MIN_TRAINING_ROWS if is_first else 0
+    count = count_hidden_rows(len(known), options.holdout, most=most, spare=spare, min_rows=min_rows)
     if keys is None:
         split = split_at_random(rows, classes, count, seed=seed)
     elif options.group:
-        split = split_by_group(known, keys[known], count)
+        split = split_by_group(known, keys[known], count, min_rows=min_rows)
     else:
-        split = split_by_time(known, keys[known], count, most=most)
+        split = split_by_time(known, keys[known], count, most=most, min_rows=min_rows)
     notes = dict(split.notes)
     if len(known) < len(rows):
         notes[f"without {options.group or options.time}"] = f"{format_count(len(rows) - len(known))} left out"
     if count != round(options.holdout * len(known)):
-        limit = f"the test set has at least {MIN_ROWS}" if count == MIN_ROWS else f"operators can score {most:,}"
+        limit = f"the test set has at least {min_rows}" if count == min_rows else f"operators can score {most:,}"
         notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because {limit} rows"
     split = replace(split, notes=notes)
     if not options.has_leaderboard:

@@ -11,7 +11,8 @@ constant and compute a different confidence bound.
 `evaluator/4` requires a language model to be causal (see `causality`). With the key `holdout`, it extends `evaluator/2`
 (see `evaluators.holdout`). Without it, it is a JSON `evaluator/3` in all other respects.
 
-`evaluator/5` is for competitions only, and adds the metric `subset_accuracy` to `evaluator/4`.
+`evaluator/5` is for competitions only, and adds the metric `subset_accuracy` to `evaluator/4`. `evaluator/6` adds
+more metrics, and smaller test sets.
 """
 
 import re
@@ -32,13 +33,17 @@ EVALUATOR_2: Final = "evaluator/2"
 EVALUATOR_3: Final = "evaluator/3"
 EVALUATOR_4: Final = "evaluator/4"
 EVALUATOR_5: Final = "evaluator/5"
+EVALUATOR_6: Final = "evaluator/6"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5)
+OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS)  # `float32` also enables `float32-large`
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
-ALTERNATIVES: Final = {EVALUATOR_5: " (--metric mean-accuracy scores each tag on its own, and does not need it)"}
+ALTERNATIVES: Final = {
+    EVALUATOR_5: " (--metric mean-accuracy scores each tag on its own, and does not need it)",
+    EVALUATOR_6: " (for the newest metrics, ids of several columns, or fewer than 500 hidden rows)",
+}
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"
 # Only docstrings, comments and imports may come first. So a match is never inside a string, where earlier releases
@@ -66,7 +71,12 @@ def find_opt_in_format(evaluator: bytes) -> str:
 def is_competition(document: Mapping[str, object]) -> bool:
     """Return whether a JSON evaluator's format is one for a hidden test set."""
     name = document.get("format")
-    return name in (EVALUATOR_2, EVALUATOR_5) or (name == EVALUATOR_4 and "holdout" in document)
+    return name in (EVALUATOR_2, EVALUATOR_5, EVALUATOR_6) or (name == EVALUATOR_4 and "holdout" in document)
+
+
+def get_version(document: Mapping[str, object]) -> int:
+    """Return the number in the format of a competition's evaluator."""
+    return int(str(document["format"]).removeprefix("evaluator/"))
 
 
 def find_level(evaluator: bytes) -> Decimal | None:

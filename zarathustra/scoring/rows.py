@@ -66,12 +66,14 @@ class RowScorer:
         if weights is not None:
             _validate_weights(weights, blocks)
         measured, by_target = measured.reshape(len(measured), -1), []
+        statistic = self.metric.statistic
+        if self.metric.joins_targets and statistic is not None:
+            return self._score_outputs(statistic, _Rows(measured, targets, weights, blocks))
         if self.metric.joins_targets:
             return self._score_losses(_Rows(measured.max(axis=1, keepdims=True), targets, weights, blocks))
         for column in range(self.target_count):
             columns = slice(None) if self.target_count == 1 else slice(column, column + 1)
             rows = _Rows(measured[:, columns], targets[:, columns], weights, blocks)
-            statistic = self.metric.statistic
             scores = self._score_losses(rows) if statistic is None else self._score_outputs(statistic, rows)
             if scores is None:
                 return None

@@ -82,10 +82,11 @@ function readValues(table, template, warn) {
   const hasTargets = (names) => targets.every((target) => names.map(foldCase).includes(foldCase(target)));
   const byClass = targets.length > 1 ? [] : findClassColumns(all, classes);
   if (form === "PROBABILITIES" && !byClass.length) throw new Error("the table does not have one column for each class");
-  const isByClass = byClass.length && (form === "PROBABILITIES" || !hasTargets(all));
+  const isByClass = byClass.length && (form === "PROBABILITIES" || form === "RANKING" || !hasTargets(all));
   const names = isByClass ? byClass : findTargetColumns(all, targets);
   requireFilledIn(table, names);
-  if (isByClass) return readClassProbabilities(table, names, form);
+  if (isByClass) return readClassProbabilities(table, names, template);
+  if (form === "RANKING") return readRankings(table, names[0], template);
   if (form === "CLASS") return names.map((name) => readClasses(table, name, template, warn));
   if (form === "NUMBER") {
     return readNumbers(table, names, { high: maxValue, ...(template.isNonnegative ? { low: 0, tolerance: 1 } : { low: -maxValue }) });
@@ -133,15 +134,40 @@ function readNumbers(table, names, { low, high, tolerance = 0 }) {
   return columns.map((values) => values.map((value) => (value < low ? low : Math.min(value, high))));
 }
 
-function readClassProbabilities(table, names, form) {
+function readClassProbabilities(table, names, { form, topK }) {
   const columns = readNumbers(table, names, PROBABILITY);
   const mapRows = (compute) => table.lines.map((_, row) => compute(columns.map((values) => values[row])));
   const sums = mapRows(sumPairwise);
   const wrong = sums.findIndex((sum) => Math.abs(sum - 1) > Math.min(ROUNDING * names.length, 0.5));
   if (wrong >= 0) throw new Error(`line ${table.lines[wrong]}: the probabilities add up to ${formatNumber(sums[wrong], 4)}, and not to 1`);
   if (form === "CLASS") return [mapRows((row) => row.indexOf(Math.max(...row)))];
+  if (form === "RANKING") {
+    const lists = mapRows((row) => [...row.keys()].sort((one, other) => row[other] - row[one]).slice(0, topK));
+    return countPoints(lists, names, topK);
+  }
   if (form === "SCORE") return columns.slice(1);
   return columns.slice(form === "PROBABILITIES" ? 0 : 1).map((values) => values.map((value, row) => value / sums[row]));
+}
+
+// Reads lists of classes, of which only the first `topK` count.
+function readRankings({ columns, lines }, name, { classes, topK }) {
+  const lists = columns.get(name).map((text) => text.split(" ", topK));
+  const matches = matchClasses(classes, lists.flat()).values();
+  const parse = (words, row) => {
+    const codes = words.map(() => matches.next().value);
+    const wrong = codes.findIndex((code, place) => code < 0 || codes.indexOf(code) < place);
+    if (wrong < 0) return codes;
+    const problem = words[wrong] ? `has ${quote(words[wrong])}${codes[wrong] < 0 ? ", not a class" : " twice"}` : "is empty";
+    throw new Error(`line ${lines[row]}: ${quote(name)} ${problem}`);
+  };
+  return countPoints(lists.map(parse), classes, topK);
+}
+
+// Return a column for each class, with `topK` points where it is listed first, down to 0 where it is not listed.
+function countPoints(lists, classes, topK) {
+  const points = classes.map(() => new Uint8Array(lists.length));
+  lists.forEach((codes, row) => codes.forEach((code, place) => (points[code][row] = topK - place)));
+  return points;
 }
 
 // Adds in NumPy's order. The last bit of the sum shows in the logarithm of a probability near 1.

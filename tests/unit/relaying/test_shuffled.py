@@ -3,13 +3,14 @@
 import numpy as np
 import pytest
 
+from tests.kit.scoring.metric_rows import TABLE_METRICS
 from zarathustra.formats.metrics import METRICS
 from zarathustra.relaying.public_split import PublicSplit, encode_predictions
 from zarathustra.relaying.shuffled import looks_shuffled
 from zarathustra.scoring.rows import RowScorer
 
 
-@pytest.mark.parametrize("name", [name for name, metric in METRICS.items() if not metric.is_language_model])
+@pytest.mark.parametrize("name", TABLE_METRICS)
 def test_only_misordered_predictions_look_shuffled(name):
     metric, (signal, noise) = METRICS[name], np.random.default_rng(1).normal(size=(2, 300, 1))
     outputs = signal + (10 if metric.is_regression else -0.5)

@@ -90,6 +90,10 @@ def test_format_is_opt_in_and_only_it_has_a_plain_gain() -> None:
     [
         ({"format": "evaluator/2", "gain": "plain"}, "gain"),
         ({"format": "evaluator/2", "metric": "mape"}, "metric is not one of"),
+        ({"format": "evaluator/5", "metric": "pearson"}, "metric is not one of"),
+        ({"format": "evaluator/5", "gain": "plain", "holdout": {"rows": 499, "codec": "raw"}}, "holdout.rows"),
+        ({"format": "evaluator/6", "holdout": {"rows": 499, "codec": "raw"}}, "holdout.rows"),
+        ({"format": "evaluator/6", "gain": "plain", "holdout": {"rows": 99, "codec": "raw"}}, "holdout.rows"),
         ({"metric": "subset_accuracy"}, "metric is not one of"),
         ({"gain": "sure"}, "gain must be"),
         ({"gain": ["plain"]}, "gain must be"),

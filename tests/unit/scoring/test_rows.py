@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from scipy import special
+from scipy import special, stats
 from sklearn import metrics as sklearn
 
 from tests.kit.scoring.metric_rows import ROWS, TABLE_METRICS, MetricRows, build_metric_rows
@@ -22,6 +22,18 @@ def compute_smape(y: Any, predicted: Any, sample_weight: Any) -> float:
     """scikit-learn has no SMAPE; this is the definition of the M4 competition."""
     errors = (2 * np.abs(y - predicted) / (np.abs(y) + np.abs(predicted))).mean(axis=1)
     return float(np.average(errors, weights=sample_weight))
+
+
+def correlate(function: Callable[..., Any], y: Any, predicted: Any, sample_weight: Any) -> float:
+    """SciPy has no weights, so rows are repeated. It has no value for a constant either."""
+    repeats = 1 if sample_weight is None else np.rint(sample_weight / 0.7).astype(int)
+    pairs = zip(y.repeat(repeats, axis=0).T, predicted.repeat(repeats, axis=0).T, strict=True)
+    return float(np.mean([function(*pair).statistic if np.ptp(pair[1]) else 0 for pair in pairs]))
+
+
+def compute_map_at_3(y: Any, scores: Any, sample_weight: Any) -> float:
+    ranks = stats.rankdata(-scores, "max", axis=1)[np.arange(len(y)), y]
+    return float(np.average((ranks <= 3) / ranks, weights=sample_weight))
 
 
 ORACLES: dict[str, Callable[..., float]] = {
@@ -41,6 +53,11 @@ ORACLES: dict[str, Callable[..., float]] = {
     "auroc": sklearn.roc_auc_score,
     "average_precision": sklearn.average_precision_score,
     "cross_entropy": sklearn.log_loss,
+    "micro_f1": partial(sklearn.f1_score, average="micro"),
+    "matthews": sklearn.matthews_corrcoef,
+    "pearson": partial(correlate, stats.pearsonr),
+    "spearman": partial(correlate, stats.spearmanr),
+    "map@3": compute_map_at_3,
 }
 
 
@@ -92,6 +109,15 @@ def test_constant_model_has_a_score(metric: str) -> None:
     assert compute_score(constant) == pytest.approx(compute_expected(constant), abs=1e-11)
 
 
+@pytest.mark.parametrize("metric", ["pearson", "spearman"])
+def test_correlation_handles_ties_extreme_scales_and_constants(metric: str) -> None:
+    rows = build_metric_rows(metric, 0, has_weights=True)
+    rows = replace(rows, outputs=rows.outputs.round(), targets=rows.targets.round())
+    for outputs in (1e300 * rows.outputs, 1e-300 * rows.outputs, rows.outputs + 1e15):
+        assert compute_score(replace(rows, outputs=outputs)) == pytest.approx(compute_expected(rows), abs=1e-11)
+    assert compute_score(replace(rows, outputs=0.1 + (rows.weights[:, None] == 0))) == 0
+
+
 def test_negative_prediction_counts_as_zero_in_rmsle_and_two_zeros_are_no_error_in_smape() -> None:
     targets = np.array([[0.0], [3.0]])
     for metric, outputs in (("rmsle", [[-5.0], [3.0]]), ("smape", [[0.0], [3.0]])):
@@ -104,6 +130,7 @@ def test_negative_prediction_counts_as_zero_in_rmsle_and_two_zeros_are_no_error_
         ("mae", lambda rows: {"weights": -rows.weights}, "negative"),
         ("mae", lambda rows: {"weights": rows.weights * (np.arange(ROWS) < 9)}, "too few rows have a weight"),
         ("r2", lambda rows: {"targets": 0.1 + (rows.weights[:, None] == 0)}, "constant"),
+        ("spearman", lambda rows: {"targets": 0.1 + (rows.weights[:, None] == 0)}, "constant"),
         ("rmsle", lambda rows: {"targets": -rows.targets}, "negative target"),
         ("auroc", lambda rows: {"weights": rows.targets[:, 0]}, "one class"),
         ("quadratic_kappa", lambda rows: {"targets": 0 * rows.targets}, "one class"),

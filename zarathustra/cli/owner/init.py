@@ -27,7 +27,7 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.drafting.options import BASELINES, METRICS, Options
+from zarathustra.drafting.options import BASELINES, METRIC_LIST, METRICS, Options
 from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.measures import Ceilings, format_number
 from zarathustra.formats.open_architecture import OpenArchitecture
@@ -165,7 +165,9 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--metric",
     type=click.Choice(tuple(METRICS), case_sensitive=False),
-    help="By default rmse for numbers, accuracy for balanced classes, and otherwise auc or log-loss. f1 is macro F1.",
+    metavar="NAME",
+    help=f"One of {METRIC_LIST}. By default rmse for numbers, accuracy for balanced classes, and otherwise auc or "
+    "log-loss. f1 is macro F1.",
 )
 @click.option(
     "--positive-class",

@@ -36,7 +36,7 @@ from zarathustra.formats.evaluators.random_stream import Random, RandomStream
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.metrics import list_metrics
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
-from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_4, JSON_FORMATS, find_level, is_competition
+from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_4, JSON_FORMATS, find_level, get_version, is_competition
 from zarathustra.legacy.torch_engine.arithmetic import PINNED_FUNCTIONS, open_generator
 
 FORMAT = EVALUATOR_1
@@ -202,7 +202,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     the machine are therefore rejected.
     """
     required = ("format", "data", "holdout", "inputs", "target", "metric")
-    version = int(str(document["format"]).removeprefix("evaluator/"))
+    version = get_version(document)
     optional = ("bytes_per_token", *(COMPETITION_OPTIONS if version >= 4 else ()))
     validate_keys(document, "evaluator", required=required, optional=optional)
     if not get_engine_or_cpu(engine).is_bit_exact:
@@ -212,7 +212,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     if any(one != {"generator": "data"} for one in fields.values()):
         raise Invalid(Reason.BAD_EVALUATOR, 'with a hidden test set, every input must be {"generator": "data"}')
     data = parse_data_set(document["data"], fields)
-    hidden = parse_holdout(document["holdout"], document.get("gain", PROVEN))
+    hidden = parse_holdout(document["holdout"], document.get("gain", PROVEN), version=version)
     if data.rows < BLOCKS:
         raise Invalid(Reason.BAD_EVALUATOR, "the training file has too few rows", rows=data.rows, needed=BLOCKS)
     metrics = list_metrics(version)

@@ -27,7 +27,7 @@ from zarathustra.formats.architecture import MAX_OUTPUTS
 from zarathustra.formats.evaluators.elementwise import Function
 from zarathustra.formats.evaluators.expression import Expression, parse_expression
 from zarathustra.formats.evaluators.numbers import parse_integer, parse_positive
-from zarathustra.formats.metrics import METRICS, Metric, list_metrics
+from zarathustra.formats.metrics import METRICS, Metric, abbreviate_metrics, list_metrics
 from zarathustra.formats.strict_json import expect_object, validate_keys
 
 METRIC_NAMES = list_metrics(1)
@@ -146,7 +146,8 @@ def _parse_target(value: object, vocabulary: Vocabulary) -> Expression:
 
 def _parse_metric(value: object, allowed: tuple[str, ...]) -> str:
     if value not in allowed:
-        raise Invalid(Reason.BAD_EVALUATOR, f"metric is not one of {', '.join(allowed)}", metric=str(value)[:64])
+        names = ", ".join(abbreviate_metrics(allowed))
+        raise Invalid(Reason.BAD_EVALUATOR, f"metric is not one of {names}", metric=str(value)[:64])
     return str(value)
 
 

@@ -1,4 +1,4 @@
-"""`evaluator/2`, `/4` and `/5`: the evaluator of a competition, which scores models on a hidden test set.
+"""`evaluator/2`, and `/4` to `/6`: the evaluator of a competition, which scores models on a hidden test set.
 
 {"format": "evaluator/2",
  "data": {"cid": "bafk…", "rows": 7000, "labels": {"target": 1}},      the public training file, see `data_set`
@@ -15,6 +15,7 @@
  "positive_class": 1               for the metrics that need one
 
 `evaluator/5` adds the metric `subset_accuracy`, for which a row is right only if all of its `targets` are.
+`evaluator/6` adds micro F1, MAP@k and three correlations. With a plain gain, it allows a smaller test set.
 
 The digest in the hidden file's CID comes from the chain, where the project's gate contract supplies it. The codec
 depends on the file's size, so it can differ from the training file's. `evaluator` parses the whole document. This
@@ -34,11 +35,12 @@ from zarathustra.core.types import Cid, validate_length
 from zarathustra.formats.evaluators.numbers import parse_integer
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
-from zarathustra.formats.versions import EVALUATOR_2, is_competition
+from zarathustra.formats.versions import EVALUATOR_2, get_version, is_competition
 
 FORMAT: Final = EVALUATOR_2
 BLOCKS: Final = 32  # the jackknife leaves out one at a time; the project's `rounds` must equal this
 MIN_ROWS: Final = 500  # with fewer, skewed losses cause too many false positives
+MIN_CLASS_ROWS: Final = 100  # for a competition that pays nothing
 MAX_ROWS: Final = MAX_LOSSES
 PROVEN, PLAIN = GAINS = ("proven", "plain")
 CODECS: Final[Mapping[str, int]] = {"raw": 0x55, "dag-pb": 0x70}  # from the multicodec table
@@ -60,7 +62,9 @@ def find_holdout(evaluator: bytes) -> Holdout | None:
     """Return the hidden test set that an evaluator declares, or None for another format or a malformed declaration."""
     try:
         document = parse_object(evaluator, max_bytes=MAX_EVALUATOR_BYTES)
-        return parse_holdout(document.get("holdout"), _get_gain(document)) if is_competition(document) else None
+        if not is_competition(document):
+            return None
+        return parse_holdout(document.get("holdout"), _get_gain(document), version=get_version(document))
     except Invalid:
         return None
 
@@ -75,7 +79,7 @@ def has_plain_gain(evaluator: bytes) -> bool:
     return holdout is not None and holdout.is_plain_gain
 
 
-def parse_holdout(value: object, gain: object = PROVEN) -> Holdout:
+def parse_holdout(value: object, gain: object = PROVEN, *, version: int = 2) -> Holdout:
     """Parse the entries `holdout` and `gain` of an evaluator file. Raises Invalid."""
     if gain not in GAINS:
         raise Invalid(Reason.BAD_EVALUATOR, f"gain must be {' or '.join(GAINS)}", gain=str(gain)[:64])
@@ -84,7 +88,8 @@ def parse_holdout(value: object, gain: object = PROVEN) -> Holdout:
     codec = fields["codec"]
     if not isinstance(codec, str) or codec not in CODECS:
         raise Invalid(Reason.BAD_EVALUATOR, f"holdout.codec must be {' or '.join(CODECS)}", codec=str(codec)[:64])
-    return Holdout(parse_integer(fields["rows"], "holdout.rows", low=MIN_ROWS, high=MAX_ROWS), codec, gain == PLAIN)
+    low = MIN_CLASS_ROWS if version >= 6 and gain == PLAIN else MIN_ROWS
+    return Holdout(parse_integer(fields["rows"], "holdout.rows", low=low, high=MAX_ROWS), codec, gain == PLAIN)
 
 
 def find_test_set_cid(evaluator: bytes, digest: bytes) -> Cid:

@@ -55,6 +55,13 @@ def compute_zero_one_losses(outputs: Columns, targets: Columns) -> Columns:
     return mistakes
 
 
+def compute_rank_losses(outputs: Columns, targets: Columns, *, top_k: int) -> Columns:
+    """Return 1 − 1 / rank of the true class, or 1 if that is beyond `top_k`. Tied classes all get their last rank."""
+    logits, labels = to_logits_and_labels(outputs, targets)
+    ranks = (logits >= logits[np.arange(labels.size), labels, np.newaxis]).sum(axis=1)
+    return np.where(ranks <= top_k, 1 - 1 / ranks, 1.0)
+
+
 def compute_cross_entropies(
     outputs: Columns,
     targets: Columns,

@@ -7,6 +7,7 @@ undefined only because of its labels and weights, never because of a model's out
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cached_property
 
 import numpy as np
 
@@ -18,10 +19,13 @@ from zarathustra.formats.metrics.losses import Columns, Labels, to_logits_and_la
 
 @dataclass(frozen=True, eq=False)
 class Predictions:
-    """A classifier's logits (rows × classes), with each row's true class and weight."""
+    """A model's outputs and their targets, as rows × columns, with each row's weight.
 
-    logits: Columns
-    labels: Labels
+    A classifier's `logits` and `labels` raise Invalid(BAD_SCORE) if a target is not one of its classes.
+    """
+
+    outputs: Columns
+    targets: Columns
     weights: Columns
     positive_class: int
 
@@ -29,9 +33,19 @@ class Predictions:
     def of(
         cls, outputs: Columns, targets: Columns, weights: Columns | None = None, positive_class: int = 1
     ) -> "Predictions":
-        """Build predictions from a model's outputs. Raises Invalid(BAD_SCORE) if a target is not one of its classes."""
-        logits, labels = to_logits_and_labels(outputs, targets)
-        return cls(logits, labels, np.ones(len(labels)) if weights is None else weights, positive_class)
+        return cls(outputs, targets, np.ones(len(targets)) if weights is None else weights, positive_class)
+
+    @property
+    def logits(self) -> Columns:
+        return self._logits_and_labels[0]
+
+    @property
+    def labels(self) -> Labels:
+        return self._logits_and_labels[1]
+
+    @cached_property
+    def _logits_and_labels(self) -> tuple[Columns, Labels]:
+        return to_logits_and_labels(self.outputs, self.targets)
 
     def count_classes(self) -> tuple[Columns, Columns, Columns]:
         """Return, for each class, the weight of the rows that have it, that are predicted to, and that are both."""
@@ -73,6 +87,15 @@ def compute_macro_f1(rows: Predictions) -> float:
     actual, predicted, hits = rows.count_classes()
     sizes = actual + predicted
     return _mean(2 * hits[sizes > 0] / sizes[sizes > 0])
+
+
+def compute_micro_f1(rows: Predictions) -> float:
+    """Return the F1 score of all tags' cells together. With one class per row, micro F1 equals the accuracy."""
+    if (tags := rows.targets.shape[1]) == 1:
+        actual, _, hits = rows.count_classes()
+        return sum_in_order(hits) / sum_in_order(actual)
+    cells = rows.outputs.reshape(-1, 1), rows.targets.reshape(-1, 1)
+    return compute_binary_f1(Predictions.of(*cells, rows.weights.repeat(tags)))
 
 
 def compute_binary_f1(rows: Predictions) -> float:

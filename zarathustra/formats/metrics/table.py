@@ -4,17 +4,20 @@ On chain, a score is an integer in millionths, and higher is always better. A me
 that rises to 1 for a perfect model, and its negated value if that falls to 0.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from fractions import Fraction
+from functools import partial
 from math import prod, sqrt
 from types import MappingProxyType
 from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.metrics import losses, statistics
+from zarathustra.formats.metrics import correlations, losses, statistics
+
+TOP_KS: Final = range(2, 26)  # of MAP@k; MAP@1 is the accuracy
 
 
 class Task(StrEnum):
@@ -62,7 +65,9 @@ class Metric:
     needs_positive_class: bool = False
     uses_top_class: bool = False  # only the largest logit counts, so a decision threshold matters
     is_ordinal: bool = False  # the order of the classes matters
-    joins_targets: bool = False  # of several targets, the one with the largest loss decides each row
+    joins_targets: bool = False  # several targets are scored together; of their losses, a row's largest counts
+    needs_tags: bool = False
+    top_k: int = 0  # the order of this many of the largest logits counts
     needs_nonnegative_target: bool = False
     needs_nonzero_target: bool = False
 
@@ -91,7 +96,7 @@ class Metric:
     @property
     def needs_raw_values(self) -> bool:
         """Whether shifting or standardizing both target and prediction changes which model is better."""
-        return self.is_regression and self.loss_power == 0
+        return self.is_regression and self.loss is not None and self.loss_power == 0
 
     @property
     def compares_rows(self) -> bool:
@@ -306,6 +311,69 @@ _TABLE: Final = (
         loss=losses.compute_zero_one_losses,
         uses_top_class=True,
         joins_targets=True,
+        needs_tags=True,
+    ),
+    Metric(
+        name="micro_f1",
+        option="micro-f1",
+        label="micro F1",
+        description="F1 of all classes or tags together (micro F1)",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        since=6,
+        is_higher_better=True,
+        statistic=statistics.compute_micro_f1,
+        uses_top_class=True,
+        joins_targets=True,
+    ),
+    Metric(
+        name="matthews",
+        option="matthews",
+        label="MCC",
+        description="the Matthews correlation coefficient (MCC)",
+        task=Task.CLASSIFICATION,
+        objective=Objective.BALANCED_LOG_LOSS,
+        since=6,
+        is_higher_better=True,
+        statistic=correlations.compute_matthews,
+        uses_top_class=True,
+    ),
+    Metric(
+        name="pearson",
+        option="pearson",
+        label="Pearson correlation",
+        description="Pearson's correlation of the predictions with the target",
+        task=Task.REGRESSION,
+        objective=Objective.SQUARED_ERROR,
+        since=6,
+        is_higher_better=True,
+        statistic=correlations.compute_pearson,
+    ),
+    Metric(
+        name="spearman",
+        option="spearman",
+        label="Spearman correlation",
+        description="Spearman's rank correlation of the predictions with the target",
+        task=Task.REGRESSION,
+        objective=Objective.SQUARED_ERROR,
+        since=6,
+        is_higher_better=True,
+        statistic=correlations.compute_spearman,
+    ),
+    *(
+        Metric(
+            name=f"map@{k}",
+            option=f"map@{k}",
+            label=f"MAP@{k}",
+            description=f"MAP@{k}, the mean of 1 / rank of the true class, which counts as 0 beyond rank {k}",
+            task=Task.CLASSIFICATION,
+            objective=Objective.LOG_LOSS,
+            since=6,
+            is_higher_better=True,
+            loss=partial(losses.compute_rank_losses, top_k=k),
+            top_k=k,
+        )
+        for k in TOP_KS
     ),
 )
 METRICS: Final[Mapping[str, Metric]] = MappingProxyType({metric.name: metric for metric in _TABLE})
@@ -323,3 +391,9 @@ def get_metric(name: str) -> Metric:
 def list_metrics(version: int) -> tuple[str, ...]:
     """Return the names of the metrics that this version of the evaluator format has."""
     return tuple(metric.name for metric in _TABLE if metric.since <= version)
+
+
+def abbreviate_metrics(names: Iterable[str]) -> list[str]:
+    """Return metrics' names or options for a message, with one item for all variants of MAP@k."""
+    variants = f"map@{TOP_KS[0]} to map@{TOP_KS[-1]}"
+    return list(dict.fromkeys(variants if get_metric(name).top_k else name for name in names))

@@ -15,6 +15,7 @@ from zarathustra.datasets.splits import (
     MAX_LEADERBOARD_OUTPUTS,
     MAX_LEADERBOARD_ROWS,
     MIN_LEADERBOARD_ROWS,
+    suggest_class,
 )
 from zarathustra.datasets.tables.table import RawTable
 from zarathustra.drafting.baselines.objectives import fit_constant_value
@@ -52,6 +53,7 @@ from zarathustra.kinds.predictions.lookup import (
     compute_outputs,
     describe_architecture,
     encode_lookup,
+    rank_classes,
 )
 from zarathustra.kinds.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.kinds.predictions.solution import PUBLIC, Solution, read_solution
@@ -213,9 +215,10 @@ def _split(solution: Solution, setup: PredictionFiles, keys: Array | None, optio
     most = min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // _count_outputs(setup)) if has_board else 0
     hidden, board = split_solution(solution, keys, is_by_time=bool(options.time), most=most)
     board = board[: max(0, min(len(hidden), MAX_ROWS - len(hidden)))]
-    if not MIN_ROWS <= len(hidden) <= MAX_ROWS:
-        advice = "add rows" if len(hidden) < MIN_ROWS else "mark the others as Ignored in a column named Usage"
-        why = f"the solution has {len(hidden):,} hidden rows, but a test set has {MIN_ROWS} to {MAX_ROWS:,}: {advice}"
+    if not (low := options.min_hidden_rows) <= len(hidden) <= MAX_ROWS:
+        more = f"add rows{suggest_class(len(hidden), low)}"
+        advice = more if len(hidden) < low else "mark the others as Ignored in a column named Usage"
+        why = f"the solution has {len(hidden):,} hidden rows, but a test set has {low} to {MAX_ROWS:,}: {advice}"
         raise Invalid(Reason.BAD_DATA, why)
     if solution.weights is not None and options.weight:
         columns = {options.weight: solution.weights}
@@ -266,7 +269,7 @@ def _build_evaluator(setup: PredictionFiles, labels: Array, extras: Sequence[str
 
 def _require_scorable(template: Template, architecture: bytes, evaluator: dict[str, Any], test_set: Encoded) -> None:
     most = count_scorable_rows(architecture, evaluator, rows=MIN_ROWS, row_bytes=test_set.row_bytes)
-    if template.form is Form.PROBABILITIES:  # an entry is then 4 bytes for each row and class
+    if template.form in (Form.PROBABILITIES, Form.RANKING):  # an entry is then 4 bytes for each row and class
         most = min(most, MAX_ENTRY_BYTES // (4 * len(template.setup.target.classes)))
     if len(test_set.targets) > most:
         why = f"with this many classes or targets, {template.metric.label} can score at most {most:,} rows"
@@ -279,16 +282,27 @@ def _fit_constant(template: Template, rows: Encoded) -> Array:
     if template.form is Form.NUMBER:
         values = [fit_constant_value(template.metric, column, rows.weights) for column in columns]
         return np.round(values, 1 - floor(log10(template.scale)))
-    if template.metric.joins_targets:
+    if template.metric.needs_tags:
         combinations, numbers = np.unique(rows.targets, axis=0, return_inverse=True)
         return np.asarray(combinations[np.bincount(numbers.ravel(), rows.weights).argmax()])
     counts = np.array([np.bincount(column, rows.weights, classes) for column in columns], np.float64)
+    if template.form is Form.RANKING:
+        return np.asarray(rank_classes(counts, template.metric.top_k)[0])
+    if template.metric.joins_targets and len(columns) > 1:
+        return _choose_frequent_tags(counts[:, 1] / counts.sum(axis=1))
     if template.form is Form.CLASS:  # never predicting the positive class would score an F1 of zero
         return np.ones(len(columns)) if template.metric.needs_positive_class else counts.argmax(axis=1)
     shares = counts.clip(counts.sum() / counts.size / 1000) / counts.sum(axis=1, keepdims=True)
     shares = _round_shares(shares)
     shares = _round_shares(shares / shares.sum(axis=1, keepdims=True), digits=6)
     return np.asarray(shares[0] if template.form is Form.PROBABILITIES else shares[:, 1])
+
+
+def _choose_frequent_tags(shares: Array) -> Array:
+    """Return the tags that give the best micro F1 if every row gets them."""
+    ordered = np.sort(shares)[::-1]
+    scores = np.cumsum(ordered) / (shares.sum() + 1 + np.arange(len(shares)))
+    return np.asarray(shares >= ordered[scores.argmax()], np.int64)
 
 
 def _round_shares(shares: Array, *, digits: int = 2) -> Array:
@@ -332,13 +346,13 @@ def _validate(template: Template, candidates: dict[str, Array], test_set: Encode
 
 def _build_dummy_rows(template: Template, baseline: Array, extras: Columns) -> Encoded:
     """Return the public rows on which operators try the baseline when the project opens. They hold no real label."""
-    numbers, classes = np.arange(MIN_ROWS)[:, None], len(template.setup.target.classes)
+    numbers, classes = np.arange(min(MIN_ROWS, template.rows))[:, None], len(template.setup.target.classes)
     if classes:
         targets: Array = np.tile(numbers % classes, len(template.setup.target_names))
     else:  # near the predictions, so that every metric is defined and within its range
         values = baseline[:MIN_ROWS]
         targets = values + np.where(values < 0, -1, 1) * template.scale * (1 + numbers % 2)
-    ones = {name: np.ones(MIN_ROWS, values.dtype) for name, values in extras.items()}
+    ones = {name: np.ones(len(numbers), values.dtype) for name, values in extras.items()}
     return Encoded(numbers, _cast_targets(template.setup, targets), ones)
 
 

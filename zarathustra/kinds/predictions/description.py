@@ -43,6 +43,7 @@ class Form(Enum):
 
     NUMBER = auto()
     CLASS = auto()
+    RANKING = auto()  # the most likely classes, best first
     SCORE = auto()  # for the second of two classes; only the order of the rows counts
     PROBABILITY = auto()  # of the second of two classes
     PROBABILITIES = auto()  # one for each class
@@ -54,6 +55,8 @@ def choose_form(setup: PredictionFiles, metric: Metric) -> Form:
         return Form.NUMBER
     if metric.uses_top_class:
         return Form.CLASS
+    if metric.top_k:
+        return Form.RANKING
     if len(setup.target.classes) > 2:
         return Form.PROBABILITIES
     return Form.SCORE if metric.is_binary else Form.PROBABILITY
@@ -77,6 +80,7 @@ def describe_columns(setup: PredictionFiles, metric: Metric) -> str:
     meaning = {
         Form.NUMBER: "the predicted number",
         Form.CLASS: f"the predicted class ({join_names(classes, 'or')})",
+        Form.RANKING: f"up to {metric.top_k} classes, best first and separated by spaces ({join_names(classes, 'or')})",
         Form.SCORE: f"the probability of the class {last}, or any score that rises with it",
         Form.PROBABILITY: f"the probability of the class {last}",
         Form.PROBABILITIES: "the probability of each class",

@@ -24,7 +24,7 @@ from zarathustra.formats.preprocessing import Array, PredictionFiles
 from zarathustra.kinds.predictions.classes import could_be_class, match_classes
 from zarathustra.kinds.predictions.description import Form, choose_form, describe_columns, list_classes, list_columns
 from zarathustra.kinds.predictions.ids import IdIndex, has_columns, read_ids, read_texts, require_distinct
-from zarathustra.kinds.predictions.lookup import encode_lookup
+from zarathustra.kinds.predictions.lookup import encode_lookup, rank_classes
 
 ROUNDING: Final = 0.0051  # of a probability with two decimals
 OVERSHOOT: Final = 1e-3  # by which floating-point errors can put a probability outside 0 to 1
@@ -51,6 +51,8 @@ def write_sample(template: Template, constant: Array) -> bytes:
     """Return the sample submission, which lists the ids by row number and predicts the same for each."""
     setup, text = template.setup, io.StringIO()
     cells = [setup.target.classes[int(one)] if template.form is Form.CLASS else f"{one:.12g}" for one in constant]
+    if template.form is Form.RANKING:
+        cells = [" ".join(setup.target.classes[code] for code in np.argsort(-constant)[: template.metric.top_k])]
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow([setup.id_column, *list_columns(setup, template.metric)])
     writer.writerows([one, *cells] for one in template.ids)
@@ -75,9 +77,10 @@ def convert_predictions(source: Path | Any, template: Template) -> bytes:
 
 
 def read_predictions(source: Path | Any, template: Template) -> Array:
-    """Return the predictions in the order of the row numbers, as rows × columns. A class is given by its number.
+    """Return the predictions in the order of the row numbers, as rows × columns.
 
-    Raises Invalid(BAD_DATA), with the line of the first row that is wrong.
+    A class is given by its number, and a ranking as in `rank_classes`. Raises Invalid(BAD_DATA), with the line of the
+    first row that is wrong.
     """
     try:
         raw = _load(source, template)
@@ -130,15 +133,17 @@ def _read_values(raw: RawTable, template: Template) -> Array:
     by_class = [] if setup.other_targets else _find_class_columns(others, list_classes(setup))
     if form is Form.PROBABILITIES and not by_class:
         raise refuse("the table does not have one column for each class")
-    if by_class and (form is Form.PROBABILITIES or not has_columns(others, setup.target_names)):
+    if by_class and (form in (Form.PROBABILITIES, Form.RANKING) or not has_columns(others, setup.target_names)):
         _require_filled_in(raw, by_class, others)
-        return _read_class_probabilities(raw, by_class, form)
+        return _read_class_probabilities(raw, by_class, template)
     names = _find_target_columns(others, setup.target_names)
     _require_filled_in(raw, names, others)
     if form in (Form.SCORE, Form.PROBABILITY) and not has_columns(names, setup.target_names):
         _require_second_class(names[0], setup.target.classes)
     if form is Form.CLASS:
         return np.column_stack([_read_classes(raw, name, setup) for name in names])
+    if form is Form.RANKING:
+        return _read_rankings(raw, names[0], setup.target.classes, template.metric.top_k)
     if form is Form.PROBABILITY:
         return _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
     limit = np.inf if form is Form.SCORE else MAX_OUTPUT * template.scale  # operators would clip larger values
@@ -195,16 +200,32 @@ def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float, 
     return values.clip(low, high)
 
 
-def _read_class_probabilities(raw: RawTable, names: Sequence[str], form: Form) -> Array:
-    values = _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
+def _read_class_probabilities(raw: RawTable, names: Sequence[str], template: Template) -> Array:
+    form, values = template.form, _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
     sums = values.sum(axis=1, keepdims=True)
     if len(wrong := np.flatnonzero(np.abs(sums - 1) > min(ROUNDING * len(names), 0.5))):
         raise refuse(f"line {raw.lines[wrong[0]]}: the probabilities add up to {sums[wrong[0], 0]:.4g}, and not to 1")
     if form is Form.CLASS:
         return np.asarray(values.argmax(axis=1, keepdims=True))
+    if form is Form.RANKING:
+        return rank_classes(values, template.metric.top_k)
     if form is Form.SCORE:  # dividing by a rounded sum could change the order
         return values[:, 1:]
     return np.asarray((values / sums)[:, 0 if form is Form.PROBABILITIES else 1 :])
+
+
+def _read_rankings(raw: RawTable, name: str, classes: Sequence[str], top_k: int) -> Array:
+    """Read lists of classes, of which only the first `top_k` count."""
+    lists = [text.split(" ")[:top_k] for text in read_texts(raw, name)]
+    codes = iter(match_classes(classes, [word for words in lists for word in words]).tolist())
+    points = np.zeros((len(lists), len(classes)), np.int8)
+    for row, words in enumerate(lists):
+        for place, word in enumerate(words):
+            if (code := next(codes)) < 0 or points[row, code]:
+                problem = f"has {word[:60]!r}{', not a class' if code < 0 else ' twice'}" if word else "is empty"
+                raise refuse(f"line {raw.lines[row]}: {name!r} {problem}")
+            points[row, code] = top_k - place
+    return points
 
 
 def _read_classes(raw: RawTable, name: str, setup: PredictionFiles) -> Array:

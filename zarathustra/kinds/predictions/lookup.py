@@ -61,6 +61,11 @@ def encode_lookup(setup: PredictionFiles, metric: Metric, predictions: Array) ->
     return encode_model(nodes, ["logits"], {"table.weight": table, "logits.weight": weight, "logits.bias": bias})
 
 
+def rank_classes(scores: Array, top_k: int) -> Array:
+    """Return the points of a ranking, as rows × classes: `top_k` for the best class, down to 0 for unlisted ones."""
+    return np.asarray((top_k - np.argsort(np.argsort(-scores, axis=1, kind="stable"), axis=1)).clip(0))
+
+
 def _stores_class_numbers(setup: PredictionFiles, metric: Metric) -> bool:
     return choose_form(setup, metric) is Form.CLASS and len(setup.target.classes) > 2
 
@@ -74,7 +79,7 @@ def _compute_class_logits(classes: int) -> tuple[Array, Array]:
 def _compute_table(setup: PredictionFiles, metric: Metric, predictions: Array) -> Array:
     """Return what the model stores for each row. Two classes have one logit, that of the second."""
     match choose_form(setup, metric):
-        case Form.NUMBER:
+        case Form.NUMBER | Form.RANKING:
             table = predictions
         case Form.CLASS:
             table = predictions if len(setup.target.classes) > 2 else 2 * predictions - 1

@@ -48,6 +48,8 @@ def encode_labels(
         codes = np.column_stack([match_categories(target.classes, column) for column in values.T])
     if not 2 <= (count := len(target.classes)) <= MAX_CLASSES:
         raise refuse(f"{name!r} has {count:,} different labels, but a competition needs 2 to {MAX_CLASSES:,} classes")
+    if metric and get_metric(metric).top_k and (spaced := [one for one in target.classes if " " in one]):
+        raise refuse(f"{metric} needs one class in each row, without spaces, but {name!r} has {spaced[0][:60]!r}")
     metric = TAG_METRICS.get(metric, metric) if others and metric else metric
     return PredictionFiles(solution.id_column, target, "", tuple(others)), np.where(codes < 0, np.nan, codes), metric
 

@@ -77,10 +77,11 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         full_gain: The gain that wins the whole prize, as a share of the baseline's distance from a perfect score.
         licence: The licence of the winning model. By default Apache-2.0.
         holdout: The share of rows to hide.
-        metric: For numbers, "rmse", "mse", "mae", "r2", "rmsle", "mape" or "smape". For classes, "accuracy",
-            "balanced-accuracy", "log-loss", "auc", "average-precision", "f1" (macro F1), "binary-f1" or
-            "quadratic-kappa". By default it is RMSE for numbers, accuracy for balanced classes, and otherwise AUC or
-            log loss. A solution with tags also takes "subset-accuracy" and "mean-accuracy".
+        metric: For numbers, "rmse", "mse", "mae", "r2", "rmsle", "mape", "smape", "pearson" or "spearman". For classes,
+            "accuracy", "balanced-accuracy", "log-loss", "auc", "average-precision", "f1" (macro F1), "micro-f1",
+            "binary-f1", "matthews", "quadratic-kappa", or "map@2" to "map@25". By default it is RMSE for numbers,
+            accuracy for balanced classes, and otherwise AUC or log loss. A solution with tags also takes
+            "subset-accuracy" and "mean-accuracy".
         positive_class: The class that "binary-f1" and "average-precision" are about. By default 1, true or yes.
         weight: The column with each row's weight in the score. It is not an input.
         group: Hide whole groups by this column, such as all rows of a customer. With a `solution`, the leaderboard

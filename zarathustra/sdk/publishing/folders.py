@@ -17,6 +17,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.files.user_files import read_file
+from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_test_data
 from zarathustra.formats.metadata import set_released_by
 from zarathustra.formats.spec import ProjectSpec
@@ -242,6 +243,8 @@ def validate_amounts(artefacts: Artefacts, terms: Terms, limits: MarketLimits, m
     validate_terms(terms, limits, min_fee)
     validate_reward_rate(terms)
     validate_level(artefacts.evaluator, terms)
+    if terms.max_reward and artefacts.spec.has_plain_gain and (artefacts.spec.measure.test_rows or 0) < MIN_ROWS:
+        raise Invalid(Reason.BAD_TERMS, f"prize: with fewer than {MIN_ROWS} hidden rows, luck would decide who wins it")
 
 
 def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:

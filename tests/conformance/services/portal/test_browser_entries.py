@@ -62,6 +62,8 @@ KINDS = {  # the metric, the labels and the predictions
     "class": ("accuracy", {"y": WORDS}, {"y": WORDS[::-1]}),
     "top class": ("accuracy", {"y": WORDS}, draw_probabilities(np.unique(WORDS))),
     "probabilities": ("log-loss", {"y": np.arange(ROWS) % 19}, draw_probabilities(range(19))),
+    "ranking": ("map@3", {"y": np.arange(ROWS) % 5}, {"y": np.resize(["1", "4 0.0", "2 3 1 2"], ROWS)}),
+    "ranking by class": ("map@3", {"y": np.arange(ROWS) % 5}, draw_probabilities(range(5))),
 }
 CELLS = [
     "",
@@ -164,6 +166,7 @@ def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> N
     both = Comparison(kind, tmp_path)
     file, short = both.table.to_csv(index=False).encode(), both.table[:SHORT]
     variants = [*vary_values(short), *(vary_layout(short) if kind in ("number", "class") else ())]
+    variants += [edit_cell(short, -1, "1 2 1.0")] if kind == "ranking" else []
     whole, *results = run_script(
         ["convert", both.served, both.sample, file.hex()], *map(both.build_short_call, variants)
     )

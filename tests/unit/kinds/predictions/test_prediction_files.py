@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+from scipy import stats
 from sklearn import metrics
 
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
@@ -49,6 +50,11 @@ CASES = {
     "accuracy": (GRADES, NEAR_GRADES, metrics.accuracy_score),
     "f1": (GRADES, NEAR_GRADES, partial(metrics.f1_score, average="macro")),
     "quadratic-kappa": (GRADES, NEAR_GRADES, partial(metrics.cohen_kappa_score, weights="quadratic")),
+    "micro-f1": (GRADES, NEAR_GRADES, partial(metrics.f1_score, average="micro")),
+    "matthews": (GRADES, NEAR_GRADES, metrics.matthews_corrcoef),
+    "pearson": (NUMBERS, GUESSES, lambda *pair: stats.pearsonr(*pair).statistic),
+    "spearman": (GRADES, NEAR_GRADES, lambda *pair: stats.spearmanr(*pair).statistic),
+    "map@3": (np.resize([*"abcde"], ROWS), np.resize(["a", "a b", "a b c", "a b c d", "a"], ROWS), lambda *_: 11 / 30),
 }
 
 
@@ -119,6 +125,7 @@ async def test_several_binary_targets_with_weights_are_averaged(tmp_path):
         ("accuracy", False, metrics.accuracy_score),
         ("mean-accuracy", False, lambda labels, guesses: 1 - metrics.hamming_loss(labels, guesses)),
         ("log-loss", False, lambda labels, guesses: metrics.log_loss(labels.ravel(), guesses.ravel())),
+        ("micro-f1", False, partial(metrics.f1_score, average="micro")),
         ("f1", False, partial(metrics.f1_score, average="macro")),
     ],
 )
@@ -308,7 +315,11 @@ def test_test_files_sorted_into_class_folders_are_reported(tmp_path):
 @pytest.mark.parametrize(
     ("solution", "options", "why"),
     [
-        (make_solution(499), {}, "499 hidden rows"),
+        (make_solution(499), {}, "499 hidden rows.*A class"),
+        (make_solution(499), {"is_invited": True, "prize": "1 ETH"}, "499 hidden rows"),
+        (make_solution(99), {"is_invited": True}, "has 100 to .*add rows$"),
+        (make_solution(y=GRADES), {"metric": "map@5"}, "more than 5 classes"),
+        (make_solution(y=np.resize(["a", "b", "a b"], ROWS)), {"metric": "map@2"}, "one class in each row"),
         (make_solution(y=np.append(NUMBERS[1:], np.nan)), {}, "line 800: 'y' is empty"),
         (make_solution().assign(id=lambda rows: rows["id"].clip(upper=100_400)), {}, "line 702: .* on line 701"),
         (make_solution(y=BINARY, Usage="Secret"), {}, "line 1: 'Usage' is 'secret'"),

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from tests.kit.prediction_files import build, make_solution
+from tests.kit.scoring.metric_rows import TABLE_METRICS
 from zarathustra.formats.metrics import METRICS, get_metric
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.competitions.creating import flooding
@@ -21,7 +22,7 @@ def make_sample(name, rows=600):
     return Sample(RowScorer(metric), random.random((rows, 1)), outputs, targets)
 
 
-@pytest.mark.parametrize("name", [name for name, metric in METRICS.items() if not metric.is_language_model])
+@pytest.mark.parametrize("name", TABLE_METRICS)
 def test_estimate_is_a_few_times_the_gain_of_a_small_flood(name):
     sample, random = make_sample(name), np.random.default_rng(1)
     best = max(sample.score(random.normal(sample.outputs, 0.25)) for _ in range(300))

@@ -116,7 +116,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     inputs = {name: values for name, values in table.columns.items() if clean_text(name) in used}
     if isinstance(fitted, Tabular):
         warnings += warn_about_leakage(inputs, targets, layout.split, has_classes=bool(fitted.target.classes))
-    warnings += check_test_set(problem, hidden, notes)
+    warnings += check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows)
     if baseline := layout.own_model:
         validation = validate_own_model(problem, baseline, options.progress)
         require_useful_own_model(validation)

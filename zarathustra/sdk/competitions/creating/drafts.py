@@ -19,14 +19,14 @@ from zarathustra.drafting.baselines.validation import Validation
 from zarathustra.drafting.options import LICENCE, Options, Secrets
 from zarathustra.drafting.parts import Parts
 from zarathustra.formats import metrics
-from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_ROWS
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import RELEASE_KEY, declare_counting, link_preprocessing, set_leaderboard
 from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
+from zarathustra.formats.versions import get_version
 from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.competitions.creating.flooding import MEDIAN_DEVIATIONS, estimate_luck
@@ -140,7 +140,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     test_set = embed_private_key(hidden.content, secrets.release_key.private)
     data = {**parts.evaluator["data"], "cid": compute_cid(training.content), "rows": training.rows}
     holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(test_set)).codec.label}
-    evaluator = encode_document({**_set_gain_rule(parts.evaluator, options), "data": data, "holdout": holdout})
+    evaluator = encode_document({**_set_gain_rule(parts, options), "data": data, "holdout": holdout})
     preprocessing = encode_preprocessing(parts.preprocessing)
 
     spec = ProjectSpec(architecture=parts.architecture, evaluator=evaluator, preprocessing=preprocessing)
@@ -228,11 +228,12 @@ def _describe_leaderboard(parts: Parts, options: Options) -> dict[str, str]:
     return {"leaderboard": "none before the deadline, because too few rows can be set aside for it"}
 
 
-def _set_gain_rule(evaluator: Mapping[str, Any], options: Options) -> dict[str, Any]:
+def _set_gain_rule(parts: Parts, options: Options) -> dict[str, Any]:
     """Return the evaluator with the plain or the proven gain. A follow-up round does not inherit the rule."""
     if not options.is_plain_gain:
-        return {name: value for name, value in evaluator.items() if name != "gain"}
-    return {**evaluator, "format": EVALUATOR_5 if evaluator["format"] == EVALUATOR_5 else EVALUATOR_4, "gain": "plain"}
+        return {name: value for name, value in parts.evaluator.items() if name != "gain"}
+    version = max(get_version(parts.evaluator), 6 if parts.test_set.rows < MIN_ROWS else 4)
+    return {**parts.evaluator, "format": f"evaluator/{version}", "gain": "plain"}
 
 
 def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, baseline: Micro, margin: Micro) -> bytes:

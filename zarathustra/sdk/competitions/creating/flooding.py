@@ -99,8 +99,10 @@ def compute_luck(sample: Sample) -> float:
     """Return the gain in score from the best shift and scale, followed by the luckiest noise."""
     metric, score = sample.scorer.metric, sample.score(sample.outputs)
     sample = replace(sample, outputs=_recalibrate(sample))
-    if metric.uses_top_class:
+    if metric.uses_top_class or metric.top_k:
         lucky = [_extrapolate(sample, FLIP_DRAWS, flip) for flip in _list_flips(sample)]
+    elif metric.statistic and metric.is_regression:
+        lucky = [_simulate(sample, _list_jitters(sample, np.arange(len(sample.outputs))))]
     elif metric.statistic:
         lucky = [_simulate(sample, variations) for variations in _list_reorderings(sample)]
     else:
@@ -226,9 +228,12 @@ def _tilt(stakes: Array, deviations: float) -> Array:
 def _score_luckiest_by_group(sample: Sample, groups: Array) -> float:
     """Return the luckiest score if the rows of a group move together. A sample is taken to have all groups."""
     metric, unit = sample.scorer.metric, _find_unit(sample)
-    if not metric.uses_top_class and not metric.statistic:
+    is_discrete = metric.uses_top_class or metric.top_k
+    if not is_discrete and not metric.statistic:
         return _climb(partial(_score_luckiest, sample, unit, groups))
-    outputs, unit = (sample.outputs, unit) if metric.uses_top_class else (_compute_rank_logits(sample), unit[:, -1:])
+    if metric.is_regression:
+        return _simulate(replace(sample, share=1.0), _list_jitters(sample, groups))
+    outputs, unit = (sample.outputs, unit) if is_discrete else (_compute_rank_logits(sample), unit[:, -1:])
     moves = [partial(_add_noise, outputs, step * unit, groups) for step in STEPS[3:-1]]
     return _simulate(replace(sample, share=1.0), moves)
 
@@ -251,8 +256,9 @@ def _list_flips(sample: Sample) -> Iterator[Variation]:
     if outputs.shape == sample.targets.shape:
         gaps, flipped = np.abs(outputs), np.where(outputs > 0, -1.0, 1.0)
     else:
-        gaps = np.diff(np.partition(outputs, -2, axis=1)[:, -2:])
-        flipped = np.where(np.arange(outputs.shape[1]) == outputs.argmax(axis=1, keepdims=True), -inf, outputs)
+        best_two = np.partition(outputs, -2, axis=1)[:, -2:]
+        gaps, second = np.diff(best_two), np.nextafter(best_two[:, :1], -inf)
+        flipped = np.where(np.arange(outputs.shape[1]) == outputs.argmax(axis=1, keepdims=True), second, outputs)
 
     def flip(chances: Array, random: np.random.Generator) -> Array:
         return np.where(random.random(chances.shape) < chances, flipped, outputs)
@@ -260,6 +266,12 @@ def _list_flips(sample: Sample) -> Iterator[Variation]:
     for count in np.geomspace(16, gaps.size, 8):
         is_close = gaps <= np.quantile(gaps, min(1, count / gaps.size))  # with ties, these are more than `count`
         yield partial(flip, is_close * count / 2 / is_close.sum())
+
+
+def _list_jitters(sample: Sample, groups: Array) -> list[Variation]:
+    """Return variations for a correlation, which ignores scale. Their noise is relative to the outputs' own spread."""
+    unit = np.where(np.ptp(sample.outputs, axis=0) > 0, sample.outputs.std(axis=0), 1)
+    return [partial(_add_noise, sample.outputs, step * unit, groups) for step in STEPS]
 
 
 def _list_reorderings(sample: Sample) -> Iterator[list[Variation]]:

@@ -53,15 +53,15 @@ def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[s
     return attach_labels(apply_preprocessing(fitted, columns), fitted, columns, target)
 
 
-def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> list[str]:
+def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str], *, min_rows: int = MIN_ROWS) -> list[str]:
     """Validate a competition's test set, add remarks about it to `notes`, and return warnings.
 
     Raises Invalid(BAD_DATA) if it cannot be scored.
     """
     training, target, rows = Encoded(problem.inputs, problem.targets), problem.preprocessing.target, len(hidden.targets)
     center, scale = fit_constant(problem), find_scale(problem.architecture)
-    if rows < MIN_ROWS:
-        raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {MIN_ROWS} are needed")
+    if rows < min_rows:
+        raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {min_rows} are needed")
     # When the project opens, operators also score the baseline on the first training rows.
     first = training.targets[:rows], None if problem.weights is None else problem.weights[:rows]
     for where, (targets, weights) in (

@@ -167,7 +167,8 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
     architecture = last.artefacts.architecture
     problem = build_problem(architecture, fitted, known, last.evaluator, [(earlier, later)])
-    warnings = check_test_set(build_problem(architecture, fitted, training, last.evaluator, []), hidden, notes)
+    extended = build_problem(architecture, fitted, training, last.evaluator, [])
+    warnings = check_test_set(extended, hidden, notes, min_rows=options.min_hidden_rows)
     repeated = count_duplicates(known, hidden) / len(hidden.targets)
     if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
         raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")

@@ -37,7 +37,7 @@ class EntryTemplate(msgspec.Struct, frozen=True, rename="camel"):
     `public_rows` are the leaderboard's row numbers.
     """
 
-    id_column: str
+    id_columns: tuple[str, ...]
     targets: tuple[str, ...]
     classes: tuple[str, ...]
     class_count: int
@@ -96,7 +96,7 @@ def build_template(spec: ProjectSpec, public_inputs: bytes) -> EntryTemplate:
     if len(public_rows) > parsed.holdout.rows or not all(0 <= row < rows for row in public_rows):
         raise Invalid(Reason.BAD_DATA, "the project's leaderboard does not fit its test set")
     return EntryTemplate(
-        id_column=setup.id_column,
+        id_columns=setup.id_columns,
         targets=setup.target_names,
         classes=tuple(list_classes(setup)),
         class_count=len(setup.target.classes),

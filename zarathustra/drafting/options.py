@@ -101,7 +101,7 @@ class Options:
     engines: Sequence[str] = LEGACY_ENGINES
     block_seconds: float = ETHEREUM_BLOCK_SECONDS
     solution: Any = None
-    id_column: str = "id"
+    id_column: str | Sequence[str] = "id"
     links: Sequence[DataLink] = ()
     is_invited: bool = False
     entries: int = 1
@@ -139,12 +139,17 @@ class Options:
                 "--predictions",
             ),
             (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
+            (bool(self.id_column), "--id needs the name of a column"),
             (isinstance(self.is_invited, bool), "invited is True or False"),
             (type(self.entries) is int and 1 <= self.entries <= MAX_SLOTS, f"--entries is 1 or {MAX_SLOTS}"),
             (self.is_invited or self.entries == 1, "--entries needs --invited"),
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
+
+    @property
+    def id_columns(self) -> tuple[str, ...]:
+        return (self.id_column,) if isinstance(self.id_column, str) else tuple(self.id_column)
 
     @property
     def is_plain_gain(self) -> bool:

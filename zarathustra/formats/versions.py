@@ -42,7 +42,7 @@ JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
 ALTERNATIVES: Final = {
     EVALUATOR_5: " (--metric mean-accuracy scores each tag on its own, and does not need it)",
-    EVALUATOR_6: " (for the newest metrics, ids of several columns, or fewer than 500 hidden rows)",
+    EVALUATOR_6: " (for the newest metrics, or fewer than 500 hidden rows)",
 }
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"

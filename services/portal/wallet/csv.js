@@ -10,7 +10,7 @@ const HEAD_ROWS = 200; // searched for the header and the delimiter
 const MAX_FOOTER_ROWS = 10;
 const MAX_NAMES_SHOWN = 20;
 
-// Return a table that has the column `needed`: its `columns` by name, its rows' `lines`, and its likely `decimal` mark.
+// Return a table that has the columns `needed`: its `columns` by name, its rows' `lines`, and its likely `decimal` mark.
 export function readTable(content, needed) {
   const decoded = decode(content);
   if (OTHER_FORMAT.test(decoded.slice(0, 1_000))) throw new Error(`this is not a CSV file: save it as CSV, ${TRY_COMMAND_LINE}`);
@@ -21,7 +21,7 @@ export function readTable(content, needed) {
   const start = findHeader(all.slice(0, HEAD_ROWS), needed);
   const [names, body] = [parseHeader(all[start], needed), all.slice(start + 1)];
   validateRows(body, names.length);
-  findColumn(needed, [...new Set(names)]);
+  for (const name of needed) findColumn(name, [...new Set(names)]);
   const repeated = names.find((name, position) => names.lastIndexOf(name) !== position);
   if (repeated) throw new Error(`the column ${quote(repeated)} appears twice: rename one`);
   const rows = selectData(body, names);
@@ -84,24 +84,24 @@ function chooseDelimiter(text, needed) {
     const rows = readFilledRows(text, delimiter, HEAD_ROWS);
     const header = rows[findHeader(rows, needed)]?.cells ?? [];
     const uniform = header.length > 1 ? rows.filter(({ cells }) => cells.length === header.length).length : 0;
-    return { delimiter, isNamed: hasName(header, needed), uniform };
+    return { delimiter, named: countNames(header, needed), uniform };
   });
-  return scored.sort((one, other) => other.isNamed - one.isNamed || other.uniform - one.uniform)[0].delimiter;
+  return scored.sort((one, other) => other.named - one.named || other.uniform - one.uniform)[0].delimiter;
 }
 
 // Return the header's position, below any titles.
 function findHeader(rows, needed) {
   const filled = rows.map(({ cells }) => cells.filter(Boolean).length);
   const width = filled.toSorted((one, other) => one - other)[Math.floor(filled.length * 0.75)];
-  const named = rows.findIndex(({ cells }, at) => hasName(cells, needed) && filled[at] > Math.max(...filled.slice(0, at)));
+  const named = rows.findIndex(({ cells }, at) => countNames(cells, needed) && filled[at] > Math.max(...filled.slice(0, at)));
   return named >= 0 ? named : filled.findIndex((count) => 2 * count > width);
 }
 
 function parseHeader({ cells, line }, needed) {
-  if (!hasName(cells, needed) && cells.filter(Boolean).every(isNumber)) {
+  if (!countNames(cells, needed) && cells.filter(Boolean).every(isNumber)) {
     throw new Error(`line ${line} holds numbers: write the columns' names above them`);
   }
-  if (cells.length === 1 && !hasName(cells, needed) && hasName(cells[0].split(" "), needed)) {
+  if (cells.length === 1 && !countNames(cells, needed) && countNames(cells[0].split(" "), needed)) {
     throw new Error(`line ${line}: separate the columns with commas, ${TRY_COMMAND_LINE}`);
   }
   return cells.map((name, position) => name || `column ${position + 1}`);
@@ -127,6 +127,6 @@ function selectData(body, names) {
   return rows;
 }
 
-function hasName(cells, name) {
-  return cells.map(foldCase).includes(foldCase(name));
+function countNames(cells, names) {
+  return names.filter((name) => cells.map(foldCase).includes(foldCase(name))).length;
 }

@@ -10,15 +10,16 @@ const MAX_UNLISTED = 0.1; // of the rows
 const PROBABILITY = { low: 0, high: 1, tolerance: 1e-3 };
 const INDEX_COLUMNS = ["column 1", "Unnamed: 0"]; // the unnamed index that pandas and R write
 const NUMERIC_ID = /^([-+]?)(\d{1,40})(?:\.(\d{0,40}))?(?:e([-+]?\d{1,2}))?$/i;
-const DATE = /^\d{1,4}[-/.]\w{1,3}[-/.]\d{1,4}\b/;
+const SEPARATOR = "\t"; // joins the cells of an id of several columns
+const DATE = /(^|\t)\d{1,4}[-/.]\w{1,3}[-/.]\d{1,4}\b/;
 
 // The ids of the sample submission, whose positions are the row numbers.
 export class IdIndex {
   #byText;
   #byValue;
 
-  constructor(sample) {
-    this.ids = Array.from(splitRows(sample, ","), ({ cells }) => cells[0]).slice(1);
+  constructor(sample, { idColumns }) {
+    this.ids = Array.from(splitRows(sample, ","), ({ cells }) => cells.slice(0, idColumns.length).join(SEPARATOR)).slice(1);
     this.#byText = indexUnique(this.ids);
   }
 
@@ -28,7 +29,15 @@ export class IdIndex {
   }
 }
 
-function normalizeId(text) {
+function quoteId(id) {
+  return quote(id.replaceAll(SEPARATOR, ", "));
+}
+
+function normalizeId(id) {
+  return id.split(SEPARATOR).map(normalizeCell).join(SEPARATOR);
+}
+
+function normalizeCell(text) {
   const [, sign, whole, fraction = "", exponent = 0] = NUMERIC_ID.exec(text) ?? [];
   if (!whole) return `text ${foldCase(text)}`;
   const [, digits, zeros] = /^0*(.*?)(0*)$/.exec(whole + fraction);
@@ -38,10 +47,10 @@ function normalizeId(text) {
 // Return the columns of predictions, in the order of the row numbers. A class is given by its number.
 export function readPredictions(content, template, index, warn) {
   if (template.rows > index.ids.length) throw new Error("the owner's sample submission does not fit the project's architecture");
-  const table = readTable(content, template.idColumn);
-  const idColumn = findColumn(template.idColumn, [...table.columns.keys()]);
-  const positions = matchRows(table.columns.get(idColumn), table.lines, template, index);
-  table.columns.delete(idColumn);
+  const table = readTable(content, template.idColumns);
+  const idColumns = template.idColumns.map((name) => findColumn(name, [...table.columns.keys()]));
+  const positions = matchRows(idColumns.map((name) => table.columns.get(name)), table.lines, template, index);
+  for (const name of idColumns) table.columns.delete(name);
   const keepScored = (cells) => cells.filter((_, row) => positions[row] < template.rows);
   const columns = new Map([...table.columns].map(([name, cells]) => [name, keepScored(cells)]));
   const numbers = keepScored(positions);
@@ -52,13 +61,17 @@ export function readPredictions(content, template, index, warn) {
   });
 }
 
-function matchRows(ids, lines, { idColumn, rows }, index) {
+function matchRows(columns, lines, { idColumns, rows }, index) {
+  const ids = lines.map((_, row) => columns.map((cells) => cells[row]).join(SEPARATOR));
   if (ids.length > 2 * index.ids.length) {
     throw new Error(`the table has ${formatCount(ids.length)} rows, but this competition has only ${formatCount(index.ids.length)} ids`);
   }
-  if (ids.includes("")) throw new Error(`line ${lines[ids.indexOf("")]}: the column ${quote(idColumn)} is empty, but every row needs an id`);
+  columns.forEach((cells, at) => {
+    if (!cells.includes("")) return;
+    throw new Error(`line ${lines[cells.indexOf("")]}: the column ${quote(idColumns[at])} is empty, but every row needs an id`);
+  });
   const positions = ids.map((id) => index.find(id));
-  const locate = (row) => `line ${lines[row]}: the id ${quote(ids[row])}`;
+  const locate = (row) => `line ${lines[row]}: the id ${quoteId(ids[row])}`;
   if (positions.includes(-1)) {
     const [row, more] = [positions.indexOf(-1), positions.filter((one) => one < 0).length - 1];
     const others = more ? `, nor are those of ${formatCount(more, "more row")}` : "";
@@ -72,7 +85,7 @@ function matchRows(ids, lines, { idColumn, rows }, index) {
   });
   const missing = index.ids.filter((_, position) => position < rows && !seenOn[position]);
   if (!missing.length) return positions;
-  const examples = missing.slice(0, 3).map((id) => quote(id)).join(", ");
+  const examples = missing.slice(0, 3).map(quoteId).join(", ");
   throw new Error(`there is no prediction for ${formatCount(missing.length)} of the ${formatCount(rows)} ids, such as ${examples}`);
 }
 

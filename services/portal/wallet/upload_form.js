@@ -148,7 +148,7 @@ export class UploadForm {
       const requests = [fetchJson(`${this.path}/entry-template.json`), fetch(`${this.path}/files/sample_submission.csv`)];
       const [template, sample] = await Promise.all(requests);
       if (!sample.ok) throw new Error("The sample submission is unavailable. Try again in a minute.");
-      return { template, index: new IdIndex(await sample.text()) };
+      return { template, index: new IdIndex(await sample.text(), template) };
     };
     return (this.#loading ??= load().catch((error) => {
       this.#loading = undefined;

@@ -15,7 +15,7 @@ const functions = {
   encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
   convert(template, sample, file) {
     const warnings = [];
-    const predictions = readPredictions(Buffer.from(file, "hex"), template, new IdIndex(sample), (text) => warnings.push(text));
+    const predictions = readPredictions(Buffer.from(file, "hex"), template, new IdIndex(sample, template), (text) => warnings.push(text));
     const { model, publicPredictions } = encodeLookup(template, predictions);
     return { model: toHex(model), public: toHex(publicPredictions), warnings };
   },

@@ -99,7 +99,13 @@ class DeadlineType(click.ParamType):
     help="With --predictions: a table of the test rows' ids and labels, which stays hidden. An optional column Usage "
     "marks rows as Public (for the leaderboard), Private or Ignored.",
 )
-@click.option("--id", "id_column", metavar="COLUMN", help="With --predictions: the column of ids. By default id.")
+@click.option(
+    "--id",
+    "id_column",
+    multiple=True,
+    metavar="COLUMN",
+    help="With --predictions: the column of ids, by default id. Repeat it for an id of several columns.",
+)
 @click.option(
     "--link",
     "links",

@@ -44,6 +44,8 @@ It also describes a competition whose entries are files of predictions. Several 
 {"format": "preprocessing/3", "kind": "predictions", "id": "id", "target": …, "other_targets": ["rent"],
  "sample": "bafk…", "files": "bafy…", "links": [{"url": "https://…", "sha256": "9f86…"}]}
 
+`preprocessing/4` is only for those, and adds further columns of the id: `"id": "city", "other_ids": ["year", "week"]`.
+
 A file gets the lowest version that can express it, so that older releases can read it if possible.
 
 No evaluation reads this file. A project's metadata links to it.
@@ -89,6 +91,7 @@ from zarathustra.formats.strict_json import expect_list, expect_object, parse_ob
 FORMAT: Final = "preprocessing/1"
 RAW_FORMAT: Final = "preprocessing/2"
 FORMAT_3: Final = "preprocessing/3"
+FORMAT_4: Final = "preprocessing/4"
 MAX_BYTES: Final = 16 * 1024 * 1024
 MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
 MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
@@ -131,7 +134,9 @@ def _choose_format(preprocessing: Preprocessing) -> str:
     """Return the lowest version of the format that can express a preprocessing."""
     if isinstance(preprocessing, TextPreprocessing):
         return FORMAT
-    if isinstance(preprocessing, PredictionFiles) or (isinstance(preprocessing, Media) and is_unscaled(preprocessing)):
+    if isinstance(preprocessing, PredictionFiles):
+        return FORMAT_4 if preprocessing.other_ids else FORMAT_3
+    if isinstance(preprocessing, Media) and is_unscaled(preprocessing):
         return FORMAT_3
     is_new = bool(list_case_sensitive(preprocessing.target.classes))
     if isinstance(preprocessing, Tabular):
@@ -179,10 +184,10 @@ def _drop_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 def parse_preprocessing(raw: bytes) -> Preprocessing:
     """Parse and validate a preprocessing file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_BYTES)
-    if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT, FORMAT_3):
+    if (name := document.pop("format", None)) in (FORMAT_3, FORMAT_4) and document.get("kind") == "predictions":
+        return _parse_prediction_files(document, has_other_ids=name == FORMAT_4)
+    if name not in (FORMAT, RAW_FORMAT, FORMAT_3):
         raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT}, {RAW_FORMAT} or {FORMAT_3}")
-    if name == FORMAT_3 and document.get("kind") == "predictions":
-        return _parse_prediction_files(document)
     if name == FORMAT_3 and document.get("kind") == "sentences":
         return _parse_sentences(document)
     is_raw = _expect_flag(document.pop("raw", False), "raw") if name == FORMAT_3 else name == RAW_FORMAT
@@ -321,9 +326,9 @@ def _parse_text(document: dict[str, object]) -> Preprocessing:
     return TextPreprocessing(length, vocabulary, _expect_flag(document["tokenizer"], "tokenizer"))
 
 
-def _parse_prediction_files(document: dict[str, object]) -> PredictionFiles:
-    required, optional = ("kind", "id", "target", "sample"), ("other_targets", "files", "links")
-    validate_keys(document, "preprocessing", required=required, optional=optional)
+def _parse_prediction_files(document: dict[str, object], *, has_other_ids: bool) -> PredictionFiles:
+    required = ("kind", "id", "target", "sample", *(["other_ids"] if has_other_ids else []))
+    validate_keys(document, "preprocessing", required=required, optional=("other_targets", "files", "links"))
     target = _parse_target(document["target"], is_raw=True)
     parsed = PredictionFiles(
         id_column=_expect_text(document["id"]),
@@ -332,8 +337,10 @@ def _parse_prediction_files(document: dict[str, object]) -> PredictionFiles:
         other_targets=_parse_other_targets(document, replace(target, classes=())),
         files=_expect_match(document["files"], "files", CID) if "files" in document else "",
         links=tuple(map(_parse_link, expect_list(document.get("links", []), "links", low=0, high=MAX_ITEMS))),
+        other_ids=_expect_texts(document["other_ids"], low=1) if has_other_ids else (),
     )
-    if parsed.id_column in parsed.target_names or (parsed.other_targets and len(target.classes) > 2):
+    names = (*parsed.id_columns, *parsed.target_names)
+    if len(set(names)) < len(names) or (parsed.other_targets and len(target.classes) > 2):
         raise Invalid(Reason.BAD_JSON, "the id must not be a target, and several targets must be numeric or binary")
     return parsed
 

@@ -199,6 +199,12 @@ class PredictionFiles:
     other_targets: tuple[str, ...] = ()
     files: str = ""
     links: tuple[DataLink, ...] = ()
+    other_ids: tuple[str, ...] = ()
+
+    @property
+    def id_columns(self) -> tuple[str, ...]:
+        """The columns that identify a row together."""
+        return (self.id_column, *self.other_ids)
 
     @property
     def target_names(self) -> tuple[str, ...]:

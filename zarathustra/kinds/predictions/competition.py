@@ -46,7 +46,7 @@ from zarathustra.kinds.predictions.board_split import split_solution, warn_about
 from zarathustra.kinds.predictions.data_folder import list_data_files, pack_data_files
 from zarathustra.kinds.predictions.description import PROMISE, Form, describe_columns
 from zarathustra.kinds.predictions.entries import Template, read_predictions, write_sample
-from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, sort_ids
+from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, quote_id, sort_ids
 from zarathustra.kinds.predictions.leaks import find_leaks
 from zarathustra.kinds.predictions.lookup import (
     MAX_ROWS,
@@ -141,7 +141,7 @@ def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
     key = options.group or options.time
     roles = {"weight": options.weight, "key": key}
     solution = read_solution(
-        options.solution, id_column=options.id_column, targets=targets, decimal=options.decimal, **roles
+        options.solution, id_columns=options.id_columns, targets=targets, decimal=options.decimal, **roles
     )
     test = find_test_table(files, solution, key)
     training = find_training_table(files, solution, [test.name] if test else [])
@@ -199,7 +199,8 @@ def _read_keys(solution: Solution, test: PublicTestTable | None, name: str, opti
     keys = np.full(len(solution.ids), np.nan)
     keys[rows] = find_keys({name: parse_column(raw, name, "text" if options.group else None)[0]}, "", options)
     if len(gaps := solution.used_rows[np.isnan(keys[solution.used_rows])]):
-        why = f"{name!r} is empty in {format_count(len(gaps))}, such as that of the id {solution.ids[gaps[0]][:60]!r}"
+        example = quote_id(solution.ids[gaps[0]])
+        why = f"{name!r} is empty in {format_count(len(gaps))}, such as that of the id {example}"
         raise Invalid(Reason.BAD_DATA, f"{why}: fill it in, or mark the row as Ignored in a column named Usage")
     return keys
 

@@ -85,7 +85,7 @@ def describe_columns(setup: PredictionFiles, metric: Metric) -> str:
         Form.PROBABILITY: f"the probability of the class {last}",
         Form.PROBABILITIES: "the probability of each class",
     }[choose_form(setup, metric)]
-    return f"the columns {join_names([setup.id_column, *list_columns(setup, metric)])}, for {meaning}"
+    return f"the columns {join_names([*setup.id_columns, *list_columns(setup, metric)])}, for {meaning}"
 
 
 def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metric) -> str:

@@ -14,6 +14,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.sentences import join_names
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, load_cells
 from zarathustra.datasets.tables.columns import parse_columns
@@ -23,7 +24,15 @@ from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles
 from zarathustra.kinds.predictions.classes import could_be_class, match_classes
 from zarathustra.kinds.predictions.description import Form, choose_form, describe_columns, list_classes, list_columns
-from zarathustra.kinds.predictions.ids import IdIndex, has_columns, read_ids, read_texts, require_distinct
+from zarathustra.kinds.predictions.ids import (
+    SEPARATOR,
+    IdIndex,
+    has_columns,
+    quote_id,
+    read_ids,
+    read_texts,
+    require_distinct,
+)
 from zarathustra.kinds.predictions.lookup import encode_lookup, rank_classes
 
 ROUNDING: Final = 0.0051  # of a probability with two decimals
@@ -54,15 +63,16 @@ def write_sample(template: Template, constant: Array) -> bytes:
     if template.form is Form.RANKING:
         cells = [" ".join(setup.target.classes[code] for code in np.argsort(-constant)[: template.metric.top_k])]
     writer = csv.writer(text, lineterminator="\n")
-    writer.writerow([setup.id_column, *list_columns(setup, template.metric)])
-    writer.writerows([one, *cells] for one in template.ids)
+    writer.writerow([*setup.id_columns, *list_columns(setup, template.metric)])
+    writer.writerows([*one.split(SEPARATOR), *cells] for one in template.ids)
     return text.getvalue().encode()
 
 
 def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArchitecture, sample: bytes) -> Template:
     """Build the template of a published competition from its sample submission. Raises Invalid(BAD_DATA)."""
     try:
-        ids = [cells[0] for cells in csv.reader(io.StringIO(sample.decode()))][1:]
+        lines, positions = csv.reader(io.StringIO(sample.decode())), range(len(setup.id_columns))
+        ids = [SEPARATOR.join(cells[at] for at in positions) for cells in lines][1:]
     except (UnicodeError, csv.Error, IndexError) as error:
         raise refuse("the owner's sample submission is malformed") from error
     rows = architecture.inputs[0].num_values
@@ -95,10 +105,10 @@ def read_predictions(source: Path | Any, template: Template) -> Array:
 
 def _load(source: Path | Any, template: Template) -> RawTable:
     setup, count = template.setup, len(template.ids)
-    if hasattr(type(source), "to_frame") and list(getattr(getattr(source, "index", None), "names", ())) == [None]:
+    if hasattr(type(source), "to_frame") and set(getattr(getattr(source, "index", None), "names", ())) == {None}:
         source = _name_index(source, template)
     size = BASE_BYTES + count * (ROW_BYTES + CELL_BYTES * (len(setup.target.classes) + len(setup.target_names)))
-    raw = load_cells(source, [setup.id_column], max_bytes=min(size, MAX_TABLE_BYTES))
+    raw = load_cells(source, setup.id_columns, max_bytes=min(size, MAX_TABLE_BYTES))
     if len(raw.lines) > 2 * count:  # a few surplus rows are reported with their lines
         raise refuse(f"the table has {len(raw.lines):,} rows, but this competition has only {count:,} ids")
     return raw
@@ -106,30 +116,30 @@ def _load(source: Path | Any, template: Template) -> RawTable:
 
 def _name_index(series: Any, template: Template) -> Any:
     """Declare the unnamed index of a pandas Series to hold ids, unless it may only count the rows."""
-    numbers = list(map(str, range(len(series))))
-    if list(map(str, series.index)) == numbers != list(template.ids):
-        raise refuse(f"the Series has no ids: make the column {template.setup.id_column!r} its index")
-    return series.rename_axis(template.setup.id_column)
+    numbers, names = list(map(str, range(len(series)))), template.setup.id_columns
+    if series.index.nlevels != len(names) or list(map(str, series.index)) == numbers != list(template.ids):
+        raise refuse(f"the Series has no ids: make {join_names(names)} its index")
+    return series.rename_axis(list(names))
 
 
 def _match_rows(raw: RawTable, template: Template) -> Rows:
-    ids = read_ids(raw, template.setup.id_column)
+    ids = read_ids(raw, template.setup.id_columns)
     positions = IdIndex(template.ids).match(ids)
     if len(unknown := np.flatnonzero(positions < 0)):
         others = f", nor are those of {format_count(len(unknown) - 1, 'more row')}" if len(unknown) > 1 else ""
-        where = f"line {raw.lines[unknown[0]]}: the id {ids[unknown[0]][:60]!r}"
+        where = f"line {raw.lines[unknown[0]]}: the id {quote_id(ids[unknown[0]])}"
         raise refuse(f"{where} is not a row of this competition{others}")
     require_distinct(positions.tolist(), ids, raw)
     if len(missing := np.setdiff1d(np.arange(template.rows), positions)):
-        examples = ", ".join(repr(template.ids[row][:60]) for row in missing[:3])
+        examples = ", ".join(quote_id(template.ids[row]) for row in missing[:3])
         raise refuse(f"there is no prediction for {len(missing):,} of the {template.rows:,} ids, such as {examples}")
     return positions
 
 
 def _read_values(raw: RawTable, template: Template) -> Array:
     setup, form = template.setup, template.form
-    id_column = find_column(setup.id_column, raw.cells.column_names)
-    others = [name for name in raw.cells.column_names if name != id_column]
+    id_columns = [find_column(name, raw.cells.column_names) for name in setup.id_columns]
+    others = [name for name in raw.cells.column_names if name not in id_columns]
     by_class = [] if setup.other_targets else _find_class_columns(others, list_classes(setup))
     if form is Form.PROBABILITIES and not by_class:
         raise refuse("the table does not have one column for each class")

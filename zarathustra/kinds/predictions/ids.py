@@ -19,6 +19,7 @@ from zarathustra.datasets.tables.dates import DAY, is_date, require_dates
 from zarathustra.datasets.tables.table import Kind, RawTable, clean_text, find_column, fold_name, refuse
 from zarathustra.formats.preprocessing import Array
 
+SEPARATOR: Final = "\t"  # joins the cells of an id of several columns; no cleaned cell contains it
 _NUMBER: Final = re.compile(r"[-+]?[0-9]{1,40}(\.[0-9]{0,40})?(e[-+]?[0-9]{1,2})?", re.IGNORECASE)
 
 
@@ -49,13 +50,28 @@ def has_columns(names: Sequence[str], wanted: Sequence[str]) -> bool:
     return set(map(fold_name, wanted)) <= set(map(fold_name, names))
 
 
-def read_ids(raw: RawTable, name: str) -> list[str]:
+def read_ids(raw: RawTable, names: Sequence[str]) -> list[str]:
     """Return a table's ids. Raises Invalid(BAD_DATA) with the line of one that is empty or repeated."""
-    ids = read_texts(raw, name)
-    if "" in ids:
-        raise refuse(f"line {raw.lines[ids.index('')]}: the column {name!r} is empty, but every row needs an id")
+    ids = join_columns(raw, names)
+    for name, cells in zip(names, split_ids(ids), strict=False):
+        if "" in cells:
+            raise refuse(f"line {raw.lines[cells.index('')]}: the column {name!r} is empty, but every row needs an id")
     require_distinct(ids, ids, raw)
     return ids
+
+
+def join_columns(raw: RawTable, names: Sequence[str]) -> list[str]:
+    """Return each row's cells in these columns as one id."""
+    return list(map(SEPARATOR.join, zip(*(read_texts(raw, name) for name in names), strict=True)))
+
+
+def split_ids(ids: Sequence[str]) -> list[Sequence[str]]:
+    """Return the columns of which ids consist."""
+    return list(zip(*(one.split(SEPARATOR) for one in ids), strict=False)) if ids and SEPARATOR in ids[0] else [ids]
+
+
+def quote_id(text: str) -> str:
+    return repr(text.replace(SEPARATOR, ", ")[:60])
 
 
 def require_distinct(keys: Sequence[object], ids: Sequence[str], raw: RawTable) -> None:
@@ -63,7 +79,7 @@ def require_distinct(keys: Sequence[object], ids: Sequence[str], raw: RawTable) 
     seen: dict[object, int] = {}
     for row, key in enumerate(keys):
         if (first := seen.setdefault(key, row)) != row:
-            raise refuse(f"line {raw.lines[row]}: the id {ids[row][:60]!r} is already on line {raw.lines[first]}")
+            raise refuse(f"line {raw.lines[row]}: the id {quote_id(ids[row])} is already on line {raw.lines[first]}")
 
 
 class IdIndex:
@@ -82,7 +98,7 @@ class IdIndex:
         positions = np.array([self._by_text.get(text, -1) for text in found], np.int64)
         if not (unmatched := np.flatnonzero(positions < 0).tolist()):
             return positions
-        if self._by_time and (times := _parse_times(found)):  # all of them, because 01/02 may now be written 02/01
+        if self._by_time and (times := _normalize_dated(found)):  # all, because 01/02 may now be written 02/01
             return np.array([self._by_time.get(time, -1) for time in times], np.int64)
         positions[unmatched] = [self._by_value.get(_normalize(found[row]), -1) for row in unmatched]
         return positions
@@ -93,7 +109,7 @@ class IdIndex:
 
     @cached_property
     def _by_time(self) -> dict[Hashable, int]:
-        return _index(_parse_times(self._ids))
+        return _index(_normalize_dated(self._ids))
 
 
 def mark_first_matches(positions: Rows) -> Array:
@@ -107,6 +123,15 @@ def _index(keys: Sequence[Hashable]) -> dict[Hashable, int]:
     return {key: position for position, key in enumerate(keys) if counts[key] == 1}
 
 
+def _normalize_dated(ids: Sequence[str]) -> list[Hashable]:
+    """Return ids by value if one of their columns holds dates, and otherwise an empty list."""
+    columns = split_ids(ids)
+    if not any(times := list(map(_parse_times, columns))):
+        return []
+    values: list[Sequence[Hashable]] = [times[at] or list(map(_normalize, one)) for at, one in enumerate(columns)]
+    return list(zip(*values, strict=True))
+
+
 def _parse_times(texts: Sequence[str]) -> list[float]:
     """Return dates in milliseconds, or an empty list unless all texts are unambiguous dates."""
     with suppress(Invalid):
@@ -116,10 +141,14 @@ def _parse_times(texts: Sequence[str]) -> list[float]:
 
 
 def sort_ids(ids: Sequence[str]) -> Rows:
-    """Return the order of ids: by value if they are all numbers or dates, and otherwise as text."""
-    keys: Sequence[Any] = list(map(Decimal, ids)) if all(map(_NUMBER.fullmatch, ids)) else _parse_times(ids) or ids
+    """Return the order of ids. A column is sorted by value if it holds numbers or dates, and otherwise as text."""
+    keys = list(zip(*map(_list_sort_keys, split_ids(ids)), strict=True))
     return np.array(sorted(range(len(ids)), key=keys.__getitem__), np.int64)
 
 
-def _normalize(text: str) -> Decimal | str:
-    return Decimal(text) if _NUMBER.fullmatch(text) else text.casefold()
+def _list_sort_keys(cells: Sequence[str]) -> Sequence[Any]:
+    return list(map(Decimal, cells)) if all(map(_NUMBER.fullmatch, cells)) else _parse_times(cells) or cells
+
+
+def _normalize(text: str) -> tuple[Decimal | str, ...]:
+    return tuple(Decimal(cell) if _NUMBER.fullmatch(cell) else cell.casefold() for cell in text.split(SEPARATOR))

@@ -15,7 +15,14 @@ from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, sample_row_mask
 from zarathustra.drafting.leakage import MAX_TARGETS, MAX_TERMS, find_formulas
 from zarathustra.formats.preprocessing import Array, Columns, is_present
-from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, read_texts, sort_ids
+from zarathustra.kinds.predictions.ids import (
+    has_columns,
+    join_columns,
+    mark_first_matches,
+    parse_column,
+    read_texts,
+    sort_ids,
+)
 from zarathustra.kinds.predictions.public_tables import PublicTestTable, iter_tables, list_id_columns
 from zarathustra.kinds.predictions.solution import Solution
 
@@ -35,12 +42,12 @@ def find_leaks(
     orders = sort_ids(solution.ids), sort_ids([text[::-1] + " " for text in solution.ids])
     if any(_follows_order(targets[order]) for order in orders):
         warnings.append(
-            f"The ids in {solution.id_column!r} predict the labels, and contributors see them. Unless that is "
+            f"The ids in {join_names(solution.id_columns)} predict the labels, and entrants see them. Unless that is "
             "intended, as with dates, replace them with random ones in all files."
         )
     if _is_in_folder_names(solution, targets, list(files)):
         warnings.append("The folder of each test file gives away its label. Move the test files into one folder.")
-    for name, raw in iter_tables(files, solution.id_column):
+    for name, raw in iter_tables(files, solution):
         with suppress(Invalid):
             other = None if test and test.name == name else test
             warnings += _check_table(name, raw, solution, targets, other, has_classes=has_classes)
@@ -51,12 +58,12 @@ def _check_table(
     name: str, raw: RawTable, solution: Solution, targets: Array, test: PublicTestTable | None, *, has_classes: bool
 ) -> list[str]:
     warnings = []
-    for number, (id_column, rows) in enumerate(_list_alignments(raw, solution, test)):
+    for number, (id_columns, rows) in enumerate(_list_alignments(raw, solution, test)):
         if len(np.unique(rows[rows >= 0])) < MIN_ROWS:
             continue
         is_first = mark_first_matches(rows)
         matched, known = raw.keep(is_first, {}), rows[is_first]
-        columns = _parse_inputs(matched, [id_column])
+        columns = _parse_inputs(matched, id_columns)
         if leaks := _find_leaking_columns(columns, targets[known], has_classes=has_classes):
             return [_describe_leak(one, name) for one in leaks]
         if number == 0 and _follows_order(targets[known]) and not _is_sorted(known, solution.ids):
@@ -72,19 +79,21 @@ def _describe_leak(columns: Sequence[str], table: str) -> str:
     return f"The columns {names} give away the hidden labels. Remove them before you publish."
 
 
-def _list_alignments(raw: RawTable, solution: Solution, test: PublicTestTable | None) -> Iterator[tuple[str, Rows]]:
+def _list_alignments(
+    raw: RawTable, solution: Solution, test: PublicTestTable | None
+) -> Iterator[tuple[Sequence[str], Rows]]:
     """Yield the ways to match a table's rows with the solution's, surest first: by id, position or content."""
-    for column in list_id_columns(raw, solution):
-        yield column, solution.index.match(read_texts(raw, column))
-    if len(raw.lines) == len(solution.ids) and not has_columns(raw.cells.column_names, [solution.id_column]):
-        yield "", np.argsort(solution.positions)
+    for columns in list_id_columns(raw, solution):
+        yield columns, solution.index.match(join_columns(raw, columns))
+    if len(raw.lines) == len(solution.ids) and not has_columns(raw.cells.column_names, solution.id_columns):
+        yield (), np.argsort(solution.positions)
     if test is not None:
-        yield "", _join(raw, test)
+        yield (), _join(raw, test)
 
 
 def _join(raw: RawTable, test: PublicTestTable) -> Rows:
     """Return the solution's row for each row that equals exactly one test row in the columns of both tables, or -1."""
-    shared = sorted(set(raw.cells.column_names) & set(test.raw.cells.column_names) - {test.id_column, *INDEX_COLUMNS})
+    shared = sorted(set(raw.cells.column_names) & set(test.raw.cells.column_names) - {*test.id_columns, *INDEX_COLUMNS})
     pairs = [[convert_to_text(one.cells[name]) for one in (raw, test.raw)] for name in shared[:MAX_JOINED_COLUMNS]]
     if not (pairs := [pair for pair in pairs if all(one is not None for one in pair)]):
         return np.full(len(raw.lines), -1)
@@ -97,7 +106,7 @@ def _join(raw: RawTable, test: PublicTestTable) -> Rows:
 def _list_reordered_labels(raw: RawTable, solution: Solution) -> Iterator[str]:
     """Yield the label columns that a table without the ids has too, with the same values in any order."""
     names = raw.cells.column_names
-    if len(raw.lines) == len(solution.ids) and not has_columns(names, [solution.id_column]):
+    if len(raw.lines) == len(solution.ids) and not has_columns(names, solution.id_columns):
         for name in solution.labels:
             if has_columns(names, [name]) and sorted(read_texts(raw, name)) == sorted(read_texts(solution.raw, name)):
                 yield name

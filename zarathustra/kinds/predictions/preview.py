@@ -32,7 +32,7 @@ def preview_prediction_files(setup: PredictionFiles, archive: bytes, sample: byt
     heads.append(_parse_csv(SAMPLE_SUBMISSION, sample[:HEAD_BYTES]))
     figures = {"Files": f"{len(listed):,}"} if listed else {}
     return Preview(
-        figures | {"Id column": shorten(setup.id_column), "Target": shorten(", ".join(setup.target_names))},
+        figures | {"Id column": shorten(", ".join(setup.id_columns)), "Target": shorten(", ".join(setup.target_names))},
         files=tuple(listed[:MAX_LISTED]),
         omitted_files=len(listed[MAX_LISTED:]),
         heads=tuple(head for head in heads if head.columns),

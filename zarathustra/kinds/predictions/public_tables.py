@@ -12,8 +12,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.datasets.containers import TABLE_ENDINGS
 from zarathustra.datasets.features import Rows
 from zarathustra.datasets.sources import load_cells
-from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, fold_name, sample_row_mask
-from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, read_texts
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, sample_row_mask
+from zarathustra.kinds.predictions.ids import has_columns, join_columns, mark_first_matches, read_texts
 from zarathustra.kinds.predictions.solution import Solution
 
 TABLES: Final = TABLE_ENDINGS | {".txt", ".npz", ".zip"}
@@ -28,7 +28,7 @@ class PublicTestTable:
 
     name: str
     raw: RawTable
-    id_column: str
+    id_columns: Sequence[str]
     rows: Rows
 
     @property
@@ -37,7 +37,7 @@ class PublicTestTable:
         return self.rows[mark_first_matches(self.rows)]
 
 
-def iter_tables(files: Mapping[str, Path], id_column: str, *, first: str = "") -> Iterator[tuple[str, RawTable]]:
+def iter_tables(files: Mapping[str, Path], solution: Solution, *, first: str = "") -> Iterator[tuple[str, RawTable]]:
     """Load the largest tables one at a time, starting with those that are named `first` or have it in their path."""
 
     def rank(name: str) -> tuple[bool, bool, int]:
@@ -46,7 +46,7 @@ def iter_tables(files: Mapping[str, Path], id_column: str, *, first: str = "") -
 
     names = [name for name in files if TABLES & set(PurePosixPath(name.lower()).suffixes)]
     for name in sorted(names, key=rank)[:MAX_TABLES]:
-        for needed in ([id_column], []):  # an index of pandas is read only if it is needed
+        for needed in (solution.id_columns, ()):  # an index of pandas is read only if it is needed
             try:
                 raw = load_cells(files[name], needed)
             except Invalid:  # any file may be published, whether or not it is a table
@@ -55,27 +55,30 @@ def iter_tables(files: Mapping[str, Path], id_column: str, *, first: str = "") -
             break
 
 
-def list_id_columns(raw: RawTable, solution: Solution) -> list[str]:
-    """Return the columns that may hold the solution's ids, under any name, with the most likely one first."""
+def list_id_columns(raw: RawTable, solution: Solution) -> list[list[str]]:
+    """Return the sets of columns that may hold the solution's ids, most likely first. A single one may be renamed."""
+    names, wanted = raw.cells.column_names, solution.id_columns
+    if len(wanted) > 1:
+        return [[find_column(one, names) for one in wanted]] if has_columns(names, wanted) else []
     sample = raw.keep(sample_row_mask(len(raw.lines), SAMPLED_IDS * (1 + len(raw.lines) // len(solution.ids))), {})
     ranks, min_distinct = {}, min(len(raw.lines), len(solution.used_rows)) // 2
-    for name in raw.cells.column_names:
+    for name in names:
         with suppress(Invalid):
             found = len(set(solution.index.match(read_texts(sample, name)).tolist()) - {-1})
-            is_named = fold_name(name) == fold_name(solution.id_column)
+            is_named = fold_name(name) == fold_name(wanted[0])
             if is_named or (found >= SAMPLED_IDS // 8 and len(raw.cells[name].unique()) >= min_distinct):
                 ranks[name] = (is_named, name not in INDEX_COLUMNS, found)
-    return sorted(ranks, key=ranks.__getitem__, reverse=True)[:MAX_ID_COLUMNS]
+    return [[name] for name in sorted(ranks, key=ranks.__getitem__, reverse=True)[:MAX_ID_COLUMNS]]
 
 
 def find_test_table(files: Mapping[str, Path], solution: Solution, key: str | None) -> PublicTestTable | None:
     """Return the table that has all test ids and the fewest other rows. `key` is a column that the caller needs."""
     best = None
-    for name, raw in iter_tables(files, solution.id_column, first="test"):
-        for column in list_id_columns(raw, solution):
-            needed = [column, key] if key and has_columns(raw.cells.column_names, [key]) else [column]
+    for name, raw in iter_tables(files, solution, first="test"):
+        for columns in list_id_columns(raw, solution):
+            needed = [*columns, key] if key and has_columns(raw.cells.column_names, [key]) else columns
             whole = load_cells(files[name], needed, only_needed=True) if "sampled" in raw.notes else raw
-            table = PublicTestTable(name, whole, column, solution.index.match(read_texts(whole, column)))
+            table = PublicTestTable(name, whole, columns, solution.index.match(join_columns(whole, columns)))
             if np.isin(solution.used_rows, table.rows).all() and not _is_training_table(table, solution):
                 if len(table.rows) <= len(solution.ids):
                     return table
@@ -91,5 +94,5 @@ def _is_training_table(table: PublicTestTable, solution: Solution) -> bool:
 def find_training_table(files: Mapping[str, Path], solution: Solution, skipped: Sequence[str]) -> RawTable | None:
     """Return the largest table with the solution's label columns, preferring one that has "train" in its name."""
     others = {name: path for name, path in files.items() if name not in skipped and "submission" not in name.lower()}
-    tables = (raw for _, raw in iter_tables(others, solution.id_column, first="train"))
+    tables = (raw for _, raw in iter_tables(others, solution, first="train"))
     return next((raw for raw in tables if has_columns(raw.cells.column_names, list(solution.labels))), None)

@@ -29,7 +29,7 @@ class Solution:
     `positions` are the rows' places in the file, `raw`. `usage` is None if the file has no such column.
     """
 
-    id_column: str
+    id_columns: tuple[str, ...]
     ids: Sequence[str]
     labels: Columns
     weights: Array | None
@@ -51,7 +51,7 @@ class Solution:
 def read_solution(
     source: Path | Any,
     *,
-    id_column: str,
+    id_columns: Sequence[str],
     targets: Sequence[str],
     weight: str | None,
     decimal: str | None,
@@ -61,17 +61,17 @@ def read_solution(
 
     Without `targets`, every other column is one, except `key`, which has the rows' groups or times.
     """
-    raw = load_cells(source, [id_column, *targets, *filter(None, [weight])])
+    raw = load_cells(source, [*id_columns, *targets, *filter(None, [weight])])
     names = raw.cells.column_names
-    id_column, weight = find_column(id_column, names), weight and find_column(weight, names)
+    id_columns, weight = tuple(find_column(one, names) for one in id_columns), weight and find_column(weight, names)
     usage_column = next((name for name in names if fold_name(name) == USAGE and name not in targets), None)
-    roles = [id_column, *filter(None, [weight, usage_column])]
-    roles += [name for name in names if key and fold_name(name) == fold_name(key) and name != id_column]
+    roles = [*id_columns, *filter(None, [weight, usage_column])]
+    roles += [name for name in names if key and fold_name(name) == fold_name(key) and name not in id_columns]
     targets = [find_column(name, names) for name in targets] or _list_targets(names, roles)
     if len({*roles, *targets}) < len(roles) + len(targets):
         why = "a column is named twice among --id, --target, --extra-target, --weight, --group and --time"
         raise Invalid(Reason.BAD_SETTING, why)
-    ids, usage = read_ids(raw, id_column), _read_usage(raw, usage_column) if usage_column else None
+    ids, usage = _read_distinct_ids(raw, id_columns), _read_usage(raw, usage_column) if usage_column else None
     chosen = replace(raw, cells=raw.cells.select([*targets, *filter(None, [weight])]))
     table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=raw.decimal)
     for name in chosen.cells.column_names:
@@ -82,7 +82,7 @@ def read_solution(
             raise refuse(f"line {raw.lines[is_gap.argmax()]}: {name!r} is empty. Fill it in, or remove the row")
     order = np.array(sorted(range(len(ids)), key=lambda row: sha256(ids[row].encode()).digest()))
     return Solution(
-        id_column=id_column,
+        id_columns=id_columns,
         ids=[ids[row] for row in order],
         labels={name: table.columns[name][order] for name in targets},
         weights=table.columns[weight][order] if weight else None,
@@ -91,6 +91,14 @@ def read_solution(
         raw=raw,
         notes=table.notes,
     )
+
+
+def _read_distinct_ids(raw: RawTable, names: Sequence[str]) -> list[str]:
+    try:
+        return read_ids(raw, names)
+    except Invalid as error:
+        error.add_note("If several columns identify a row together, repeat --id for each.")
+        raise
 
 
 def _list_targets(names: Sequence[str], roles: Sequence[str]) -> list[str]:

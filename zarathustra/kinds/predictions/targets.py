@@ -34,7 +34,7 @@ def encode_labels(
     known, is_text = values[is_present(values.ravel()).reshape(values.shape)], values.dtype == object
     is_numeric = metric is not None and get_metric(metric).is_regression and not is_text
     if is_numeric or not (has_classes or metric or is_text or len(np.unique(known)) == 2):
-        return PredictionFiles(solution.id_column, Target(name), "", tuple(others)), values, metric
+        return _build_setup(solution, Target(name), others), values, metric
     if others and (is_text or len(np.unique(known)) != 2):
         names = ", ".join(map(repr, list(solution.labels)[:8]))
         raise refuse(
@@ -51,7 +51,11 @@ def encode_labels(
     if metric and get_metric(metric).top_k and (spaced := [one for one in target.classes if " " in one]):
         raise refuse(f"{metric} needs one class in each row, without spaces, but {name!r} has {spaced[0][:60]!r}")
     metric = TAG_METRICS.get(metric, metric) if others and metric else metric
-    return PredictionFiles(solution.id_column, target, "", tuple(others)), np.where(codes < 0, np.nan, codes), metric
+    return _build_setup(solution, target, others), np.where(codes < 0, np.nan, codes), metric
+
+
+def _build_setup(solution: Solution, target: Target, others: list[str]) -> PredictionFiles:
+    return PredictionFiles(solution.id_columns[0], target, "", tuple(others), other_ids=solution.id_columns[1:])
 
 
 def allow_other_class(setup: PredictionFiles, metric: Metric) -> PredictionFiles:

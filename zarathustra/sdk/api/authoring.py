@@ -52,7 +52,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     tokenizer: str | PathLike[str] | None = None,
     network: Zarathustra | None = None,
     solution: Any = None,
-    id_column: str = "id",
+    id_column: str | Sequence[str] = "id",
     links: Mapping[str, str] | None = None,
     image_size: int | None = None,
     invited: bool = False,
@@ -98,7 +98,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         network: The network that the project must suit. By default that of the profile in use, if there is one.
         solution: A table of the test rows' ids and hidden labels, or its path. Entries are then files of predictions,
             `data` is a folder that is published as it is, and `model` is a table of your own predictions.
-        id_column: The column of ids in `solution`.
+        id_column: The column of ids for prediction files, or several columns that identify a row together.
         links: With a `solution`, the SHA-256 hashes of large data files that you host elsewhere, by their URL.
         image_size: The side in pixels to which a folder's images are resized. By default it is the largest from 64 to
             128 at which the test set fits.

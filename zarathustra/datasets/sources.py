@@ -32,6 +32,7 @@ __all__ = [
     "load_rows",
     "parse_content",
     "parse_fitted_rows",
+    "read_cells",
     "read_table",
 ]
 
@@ -52,13 +53,16 @@ def read_table(
         return build_table(_read(source, request), target, decimal=decimal, texts=texts, time=time)
 
 
-def load_cells(
-    source: Any, needed: Sequence[str], *, only_needed: bool = False, max_bytes: int | None = None
-) -> RawTable:
-    """Read a table or a pandas Series without parsing its cells. It must have the `needed` columns. Raises Invalid."""
+def load_cells(source: Any, needed: Sequence[str], *, only_needed: bool = False) -> RawTable:
+    """Read a table without parsing its cells. It must have the `needed` columns. Raises Invalid."""
+    return read_cells(source, Request(needed, is_training=not only_needed))
+
+
+def read_cells(source: Any, request: Request, *, max_bytes: int | None = None) -> RawTable:
+    """Read the requested columns of a table or a Series without parsing their cells. Raises Invalid."""
     table = source.to_frame() if hasattr(type(source), "to_frame") else source
     with _translate_read_errors(source):
-        return _read(table, Request(needed, is_training=not only_needed), max_bytes)
+        return _read(table, request, max_bytes)
 
 
 def load_rows(

@@ -30,6 +30,7 @@ METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if no
 METRIC_LIST: Final = ", ".join(metrics.abbreviate_metrics(METRICS))
 BASELINES: Final = ("best", "linear")
 IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
+ID: Final = "id"
 LICENCE: Final = "Apache-2.0"
 
 
@@ -60,7 +61,8 @@ class Options:
     name on Hugging Face. `image_size` is the side to which a folder's images are resized.
 
     With a `solution`, a table of hidden labels by `id_column`, entries are files of predictions. The data is then
-    published as it is, `links` name more of it, and `model` is a table of the owner's predictions.
+    published as it is, `links` name more of it, and `model` is a table of the owner's predictions. With
+    `is_predictions` alone, the data is one labelled table, from which the files and the solution are made.
 
     `engines` lists the network's scoring engines. A fixed architecture uses the engine `float32` if that is listed.
 
@@ -100,8 +102,9 @@ class Options:
     formats: Sequence[str] = ()
     engines: Sequence[str] = LEGACY_ENGINES
     block_seconds: float = ETHEREUM_BLOCK_SECONDS
+    is_predictions: bool = False
     solution: Any = None
-    id_column: str | Sequence[str] = "id"
+    id_column: str | Sequence[str] = ID
     links: Sequence[DataLink] = ()
     is_invited: bool = False
     entries: int = 1
@@ -128,7 +131,11 @@ class Options:
                 self.prize is not None or (self.guaranteed, self.full_gain) == (GUARANTEED, FULL_GAIN),
                 "--guaranteed and --full-gain need a --prize",
             ),
-            (self.solution is not None or not self.links, "--link needs --predictions"),
+            (self.takes_predictions or not self.links, "--link needs --predictions"),
+            (
+                not (self.is_predictions and (self.tokenizer or self.image_size or self.baseline != "best")),
+                "--predictions trains no model: leave out --tokenizer, --image-size and --baseline",
+            ),
             (
                 self.solution is None or not (self.dropped or self.tokenizer),
                 "with a solution, you split the data yourself: leave out --drop and --tokenizer",
@@ -146,6 +153,10 @@ class Options:
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
+
+    @property
+    def takes_predictions(self) -> bool:
+        return self.is_predictions or self.solution is not None
 
     @property
     def id_columns(self) -> tuple[str, ...]:

@@ -204,10 +204,6 @@ class RowKind(Kind[S_co], ABC):
         """Return notes on the values of hidden rows that the preprocessing does not know."""
         return {}
 
-    def check_unused(self, table: Table) -> list[str]:
-        """Return warnings about columns that models do not get."""
-        return []
-
     def describe_problem(self) -> str:
         names = self.fitted.target.classes
         classes = f" There are {len(names):,} classes: {list_names(names)}." if names else ""

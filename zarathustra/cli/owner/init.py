@@ -90,8 +90,8 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--predictions",
     is_flag=True,
-    help="Let entrants submit a CSV file of predictions, for any kind of problem. --data is then any folder of files, "
-    "which is published as it is.",
+    help="Let entrants submit a CSV file of predictions instead of a model. --data is a table to split, with all its "
+    "columns, or with --solution any folder of files, which is published as it is.",
 )
 @click.option(
     "--solution",
@@ -160,13 +160,13 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--group",
     metavar="COLUMN",
-    help="Split by this column, so that all rows of one customer, say, stay together. With --predictions, it separates "
+    help="Split by this column, so that all rows of one customer, say, stay together. With --solution, it separates "
     "the leaderboard from the test set.",
 )
 @click.option(
     "--time",
     metavar="COLUMN",
-    help="Use the latest rows by this column as the test set. With --predictions, the leaderboard gets the earliest.",
+    help="Use the latest rows by this column as the test set. With --solution, the leaderboard gets the earliest.",
 )
 @click.option(
     "--metric",
@@ -231,7 +231,7 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     With --data, --holdout and --deadline, the project is a competition on a hidden test set. The command splits your
     data, trains a baseline, and derives all amounts from --prize. The test set is saved next to FOLDER.
 
-    With --predictions, you split the data yourself, and an entry is a file of predictions instead of a model.
+    With --predictions, an entry is a file of predictions instead of a model.
 
     Without --data, it is a small example that you can publish as it is, or adapt.
     """
@@ -275,12 +275,12 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
     is_competition = bool(given.keys() & {"holdout", "after", "predictions"})
     for_predictions = [name for name in PredictionKind.options if name not in INHERITED_OPTIONS]
-    for_models = ["holdout", "after", *(name for name in INHERITED_OPTIONS if name not in PredictionKind.options)]
+    for_models = ["after", *(name for name in INHERITED_OPTIONS if name not in PredictionKind.options)]
     rules = (
         ("predictions" not in given, for_predictions, "needs --predictions"),
-        (not has_data, ("predictions",), "needs --data, the folder of files to publish"),
-        ("solution" not in given, ("predictions",), "needs a --solution, the table of ids and hidden labels"),
-        ("predictions" in given, for_models, "cannot be combined with --predictions, where you split the data"),
+        (not has_data, ("predictions",), "needs --data, a table or a folder of files"),
+        ("predictions" in given, for_models, "cannot be combined with --predictions, which takes no models"),
+        ("solution" in given, ("holdout", "dropped"), "cannot be combined with --solution, where you split the data"),
         (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),
         (has_data, ("architecture", "has_code"), "cannot be combined with --data, which generates both"),
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
@@ -328,8 +328,8 @@ def _init_competition(
     from zarathustra.sdk.competitions.creating.creation import init_competition
     from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round, init_next_round
 
-    settings = {"holdout": 1.0, **given}
-    after, _ = settings.pop("after", None), settings.pop("predictions", None)
+    settings = {"holdout": 1.0, **given} if "after" in given else dict(given)
+    after, settings["is_predictions"] = settings.pop("after", None), settings.pop("predictions", False)
     settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
     options = asyncio.run(adapt_options(Options(**settings, progress=show_progress), network))
     with showing_progress(""):

@@ -30,10 +30,15 @@ def split_solution(solution: Solution, keys: Array | None, *, is_by_time: bool, 
     """
     rows = solution.used_rows  # in random order, so a slice is a sample
     if solution.usage is not None and (solution.usage == PUBLIC).any():
-        if keys is not None:
+        hidden, board = np.flatnonzero(solution.usage == PRIVATE), np.flatnonzero(solution.usage == PUBLIC)[:most]
+        if keys is None:
+            return hidden, board
+        hidden, board = (one[np.argsort(keys[one], kind="stable")] for one in (hidden, board))
+        is_mixed = keys[hidden] <= keys[board[-1]] if is_by_time else np.isin(keys[hidden], keys[board])
+        if not len(hidden) or is_mixed.any():
             why = "the column Usage already chooses the leaderboard's rows: remove it, or leave out --group and --time"
             raise Invalid(Reason.BAD_SETTING, why)
-        return np.flatnonzero(solution.usage == PRIVATE), np.flatnonzero(solution.usage == PUBLIC)[:most]
+        return hidden, board
     count = min(most, int(LEADERBOARD_SHARE * len(rows)))
     if keys is not None:
         rows = rows[np.argsort(keys[rows] if is_by_time else _rank_groups(keys[rows], count), kind="stable")]

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import floor, log10
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import numpy as np
@@ -57,6 +58,7 @@ from zarathustra.kinds.predictions.lookup import (
 )
 from zarathustra.kinds.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.kinds.predictions.solution import PUBLIC, Solution, read_solution
+from zarathustra.kinds.predictions.table_split import split_table
 from zarathustra.kinds.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.store.unixfs import compute_cid
@@ -85,8 +87,19 @@ class _Layout:
     warnings: list[str]
 
 
-def build_prediction_parts(data: Path, options: Options) -> Parts:
+def build_prediction_parts(data: Path | Any, options: Options) -> Parts:
     """Build the files of a competition on predictions. Raises Invalid with the cause."""
+    if options.solution is None:
+        options.progress("splitting the table")
+        with TemporaryDirectory() as folder:
+            options = replace(options, solution=split_table(data, Path(folder), options), dropped=())
+            return _build_parts(Path(folder), options, subject=data.stem if isinstance(data, Path) else "")
+    if not isinstance(data, Path):
+        raise Invalid(Reason.BAD_SETTING, "with a solution, the data is the path of a folder or file to publish")
+    return _build_parts(data, options, subject=data.resolve().name)
+
+
+def _build_parts(data: Path, options: Options, *, subject: str) -> Parts:
     files = list_data_files(data)
     layout = _lay_out(files, options)
     setup, evaluator, test_set, leaderboard = layout.setup, layout.evaluator, layout.test_set, layout.leaderboard
@@ -120,7 +133,7 @@ def build_prediction_parts(data: Path, options: Options) -> Parts:
         architecture=architecture,
         baseline=encode_lookup(setup, template.metric, baseline),
         evaluator=evaluator,
-        metadata=_describe_project(template, data),
+        metadata=_describe_project(template, subject),
         preprocessing=_link_files(setup, attachments, options.links),
         training=_build_dummy_rows(template, baseline, test_set.extras).to_file(),
         test_set=test_set.to_file(),
@@ -274,7 +287,7 @@ def _require_scorable(template: Template, architecture: bytes, evaluator: dict[s
         most = min(most, MAX_ENTRY_BYTES // (4 * len(template.setup.target.classes)))
     if len(test_set.targets) > most:
         why = f"with this many classes or targets, {template.metric.label} can score at most {most:,} rows"
-        raise Invalid(Reason.TOO_EXPENSIVE, f"{why}: mark the others as Ignored in a column named Usage")
+        raise Invalid(Reason.TOO_EXPENSIVE, f"{why}: hide fewer, or mark the others as Ignored in a column named Usage")
 
 
 def _fit_constant(template: Template, rows: Encoded) -> Array:
@@ -373,13 +386,13 @@ def _link_files(setup: PredictionFiles, attachments: dict[str, bytes], links: Se
     return linked
 
 
-def _describe_project(template: Template, data: Path) -> bytes:
+def _describe_project(template: Template, subject: str) -> bytes:
     setup = template.setup
     description = (
         f"Predict {', '.join(setup.target_names)} for {len(template.ids):,} rows, by any method. An entry is a table "
         f"with {describe_columns(setup, template.metric)}."
     )
-    title = clean_text(build_title(setup.target.name, data.resolve().name))[:MAX_TITLE]
+    title = clean_text(build_title(setup.target.name, subject))[:MAX_TITLE]
     return encode_document({"format": METADATA_FORMAT, "title": title, "description": description[:MAX_TEXT]})
 
 

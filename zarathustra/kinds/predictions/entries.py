@@ -16,9 +16,9 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.sentences import join_names
 from zarathustra.datasets.features import Rows, format_count
-from zarathustra.datasets.sources import MAX_TABLE_BYTES, load_cells
+from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
 from zarathustra.datasets.tables.columns import parse_columns
-from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, refuse
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, refuse
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles
@@ -108,7 +108,7 @@ def _load(source: Path | Any, template: Template) -> RawTable:
     if hasattr(type(source), "to_frame") and set(getattr(getattr(source, "index", None), "names", ())) == {None}:
         source = _name_index(source, template)
     size = BASE_BYTES + count * (ROW_BYTES + CELL_BYTES * (len(setup.target.classes) + len(setup.target_names)))
-    raw = load_cells(source, setup.id_columns, max_bytes=min(size, MAX_TABLE_BYTES))
+    raw = read_cells(source, Request(setup.id_columns), max_bytes=min(size, MAX_TABLE_BYTES))
     if len(raw.lines) > 2 * count:  # a few surplus rows are reported with their lines
         raise refuse(f"the table has {len(raw.lines):,} rows, but this competition has only {count:,} ids")
     return raw

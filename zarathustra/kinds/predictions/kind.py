@@ -14,6 +14,7 @@ class PredictionKind(Kind[PredictionFiles]):
         "links",
         "target",
         "has_classes",
+        "dropped",
         "metric",
         "positive_class",
         "weight",

@@ -61,7 +61,8 @@ def read_solution(
 
     Without `targets`, every other column is one, except `key`, which has the rows' groups or times.
     """
-    raw = load_cells(source, [*id_columns, *targets, *filter(None, [weight])])
+    needed = [*id_columns, *targets, *filter(None, [weight])]
+    raw = source if isinstance(source, RawTable) else load_cells(source, needed)
     names = raw.cells.column_names
     id_columns, weight = tuple(find_column(one, names) for one in id_columns), weight and find_column(weight, names)
     usage_column = next((name for name in names if fold_name(name) == USAGE and name not in targets), None)
@@ -71,7 +72,7 @@ def read_solution(
     if len({*roles, *targets}) < len(roles) + len(targets):
         why = "a column is named twice among --id, --target, --extra-target, --weight, --group and --time"
         raise Invalid(Reason.BAD_SETTING, why)
-    ids, usage = _read_distinct_ids(raw, id_columns), _read_usage(raw, usage_column) if usage_column else None
+    ids, usage = read_distinct_ids(raw, id_columns), _read_usage(raw, usage_column) if usage_column else None
     chosen = replace(raw, cells=raw.cells.select([*targets, *filter(None, [weight])]))
     table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=raw.decimal)
     for name in chosen.cells.column_names:
@@ -93,7 +94,8 @@ def read_solution(
     )
 
 
-def _read_distinct_ids(raw: RawTable, names: Sequence[str]) -> list[str]:
+def read_distinct_ids(raw: RawTable, names: Sequence[str]) -> list[str]:
+    """Read a host's ids. Raises Invalid(BAD_DATA) with advice if one is empty or repeated."""
     try:
         return read_ids(raw, names)
     except Invalid as error:

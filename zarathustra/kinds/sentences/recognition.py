@@ -34,7 +34,7 @@ def select_sentences(table: Table, *, labels: Collection[str] = ()) -> Table:
     if not all(_is_useless(name, inputs[name], is_date=name in table.dates) for name in numbers):
         return table
     unique = [name for name, values in inputs.items() if _has_unique_texts(values)]
-    wordy = [name for name, values in inputs.items() if _is_free_text(values)]
+    wordy = [name for name, values in inputs.items() if is_free_text(values)]
     others = (name for name, values in inputs.items() if values.dtype == object and name not in (*unique, *wordy))
     if not all(_is_useless(name, inputs[name]) for name in others):
         return table
@@ -51,17 +51,6 @@ def select_sentences(table: Table, *, labels: Collection[str] = ()) -> Table:
     return replace(table, columns=columns, notes=notes, text=texts[0])
 
 
-def warn_about_unused_text(table: Table, used: Collection[str]) -> list[str]:
-    """Return a warning if a table has columns of free text that are not among the `used` ones."""
-    names = [name for name, values in table.columns.items() if name not in used and _is_free_text(values)]
-    if not names:
-        return []
-    return [
-        f"The text in {_join(names)} is left out, because a model gets either a table's other columns or one text. To "
-        "let entrants use both, host the table with --predictions. To learn from the text alone, --drop the others."
-    ]
-
-
 def _has_unique_texts(values: Array) -> bool:
     if values.dtype != object:
         return False
@@ -69,7 +58,7 @@ def _has_unique_texts(values: Array) -> bool:
     return 2 * len(distinct := set(known.tolist())) > len(known) and is_mostly_unique(list(distinct), known)
 
 
-def _is_free_text(values: Array) -> bool:
+def is_free_text(values: Array) -> bool:
     if values.dtype != object or values.ndim > 1:
         return False
     texts = _sample_texts(values)

@@ -90,11 +90,6 @@ class TableKind(RowKind[Tabular]):
         how = "count as missing" if self._raw else "are encoded as zeros"
         return {"other values": f"new or rare categories in the test set {how}: {counts}"} if unseen else {}
 
-    def check_unused(self, table: Table) -> list[str]:
-        from zarathustra.kinds.sentences.recognition import warn_about_unused_text
-
-        return warn_about_unused_text(table, [table.target, *self.input_names])
-
     def add_roles(self, options: Options, group: str | None) -> Supervised:
         if self._raw:
             return replace(self._raw, group=group, weight=options.weight, other_targets=tuple(options.other_targets))

@@ -57,6 +57,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     image_size: int | None = None,
     invited: bool = False,
     entries: int = 1,
+    predictions: bool = False,
 ) -> Draft:
     """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
 
@@ -104,6 +105,8 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
             128 at which the test set fits.
         invited: Admit only entrants with a join code. Without a `prize`, this makes a class, which is only ranked.
         entries: How many entries count for each invited account: 1 or 2.
+        predictions: Let entrants submit files of predictions instead of models. The table is published with all its
+            columns, as a training file and a test file without the target.
 
     Returns:
         The validation scores, what the prize is likely to buy, and any warnings.
@@ -147,6 +150,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         image_size=image_size,
         is_invited=invited,
         entries=entries,
+        is_predictions=predictions,
     )
     settings, connect = _find_network(network)
     source = Path(data) if isinstance(data, str | PathLike) else data

@@ -18,15 +18,17 @@ from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.preprocessing import Array, Media, Supervised, Tabular, list_targets
+from zarathustra.formats.preprocessing import Array, Media, Supervised, Tabular, list_targets, match_categories
 from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.predictions.competition import build_prediction_parts
 from zarathustra.kinds.registry import get_kind
+from zarathustra.kinds.table.unused_columns import list_unused_texts, warn_about_unused_texts
 from zarathustra.kinds.text.competition import build_text_parts
 from zarathustra.sdk.competitions.creating.baseline import train_baseline, validate_own_model
 from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
 from zarathustra.sdk.competitions.creating.hidden_rows import (
+    Unused,
     build_problem,
     check_test_set,
     describe_rows,
@@ -34,7 +36,7 @@ from zarathustra.sdk.competitions.creating.hidden_rows import (
     encode_leaderboard,
     encode_rows,
 )
-from zarathustra.sdk.competitions.creating.layout import lay_out_within_limits
+from zarathustra.sdk.competitions.creating.layout import Layout, lay_out_within_limits
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import require_empty
@@ -76,9 +78,7 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
     `data` is a path or a table in memory, as `load_table` takes it. Apart from its secrets, the result depends only on
     the data and the options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
     """
-    if options.solution is not None:
-        if not isinstance(data, Path):
-            raise Invalid(Reason.BAD_SETTING, "with a solution, the data is the path of a folder or file to publish")
+    if options.takes_predictions:
         return build_draft(build_prediction_parts(data, options), options)
     if options.holdout == 1:
         raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
@@ -113,10 +113,12 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     targets = {name: table.columns[name] for name in (table.target, *list_targets(fitted)[1:])}
     warnings = check_target_precision(fitted, take_rows(targets, layout.public), table.target)
     used = set(get_kind(fitted).input_names)
-    inputs = {name: values for name, values in table.columns.items() if clean_text(name) in used}
     if isinstance(fitted, Tabular):
+        inputs = {name: values for name, values in table.columns.items() if clean_text(name) in used}
         warnings += warn_about_leakage(inputs, targets, layout.split, has_classes=bool(fitted.target.classes))
-    warnings += check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows)
+    texts = list_unused_texts(table, used)
+    unused = _split_columns(table, texts, layout)
+    warnings += check_test_set(problem, hidden, notes, min_rows=options.min_hidden_rows, unused=unused)
     if baseline := layout.own_model:
         validation = validate_own_model(problem, baseline, options.progress)
         require_useful_own_model(validation)
@@ -127,7 +129,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     warnings += [*validation.warnings, *warn_about_useless_baseline(validation)]
     warnings += [SEEN_TEST_SET] if layout.own_model else []
     warnings += [LOCAL_TIMES] if layout.own_model and CONVERTED_TO_UTC in notes else []
-    warnings += get_kind(fitted).check_unused(table)
+    warnings += warn_about_unused_texts(table, texts)
     if training.stored_rows < len(training.targets):
         notes["operators' copy"] = f"the last {training.stored_rows:,} public images; contributors get all as files"
     attachments: dict[str, bytes] = {}
@@ -149,6 +151,13 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
         attachments=attachments,
         leaderboard=encode_leaderboard(problem, take_rows(layout.columns, layout.split.leaderboard), table.target),
     )
+
+
+def _split_columns(table: Table, names: list[str], layout: Layout) -> Unused:
+    hidden = layout.split.hidden
+    if names and (classes := layout.preprocessing.target.classes):  # the test set lacks the rows of other classes
+        hidden = hidden[match_categories(classes, table.columns[table.target][hidden]) >= 0]
+    return [(table.columns[name][layout.public], table.columns[name][hidden]) for name in names]
 
 
 def _describe_labels(fitted: Supervised) -> dict[str, str]:

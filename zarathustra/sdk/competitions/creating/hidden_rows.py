@@ -1,6 +1,6 @@
 """Encodes, validates and describes the rows whose labels entrants do not get."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
@@ -33,6 +33,8 @@ TEST_SET_IS: Final = "The hidden test set is"
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
 MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
 
+Unused = Sequence[tuple[Array, Array]]  # the training and the hidden values of each column that models do not get
+
 
 def build_problem(
     architecture: bytes, fitted: Supervised, rows: Encoded, evaluator: Mapping[str, Any], folds: Folds
@@ -53,7 +55,9 @@ def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[s
     return attach_labels(apply_preprocessing(fitted, columns), fitted, columns, target)
 
 
-def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str], *, min_rows: int = MIN_ROWS) -> list[str]:
+def check_test_set(
+    problem: Problem, hidden: Encoded, notes: dict[str, str], *, min_rows: int = MIN_ROWS, unused: Unused = ()
+) -> list[str]:
     """Validate a competition's test set, add remarks about it to `notes`, and return warnings.
 
     Raises Invalid(BAD_DATA) if it cannot be scored.
@@ -79,7 +83,7 @@ def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str], *, 
         if rare:
             shown = ", ".join(rare[:8]) + (f" and {len(rare) - 8} more" if len(rare) > 8 else "")
             notes["rare classes"] = f"too few hidden rows to judge {shown}"
-    if duplicates := count_duplicates(training, hidden):
+    if duplicates := count_duplicates(training, hidden, unused):
         notes["duplicates"] = (
             f"{format_count(duplicates, 'hidden row')} with the same inputs and target as a training row"
         )
@@ -107,14 +111,15 @@ def encode_leaderboard(problem: Problem, columns: Columns, target: str) -> Encod
     return None if scores == OUT_OF_RANGE else rows
 
 
-def count_duplicates(training: Encoded, hidden: Encoded) -> int:
-    """Count the hidden rows that equal a training row."""
-    return int(np.isin(_hash_rows(hidden), _hash_rows(training)).sum())
+def count_duplicates(training: Encoded, hidden: Encoded, unused: Unused = ()) -> int:
+    """Count the hidden rows that equal a training row, also in the `unused` columns."""
+    known = _hash_rows(training, [values for values, _ in unused])
+    return int(np.isin(_hash_rows(hidden, [values for _, values in unused]), known).sum())
 
 
-def _hash_rows(rows: Encoded) -> Array:
-    pairs = zip(rows.inputs, rows.targets.reshape(len(rows.targets), -1), strict=True)
-    return np.fromiter((hash(inputs.tobytes() + targets.tobytes()) for inputs, targets in pairs), np.int64)
+def _hash_rows(rows: Encoded, texts: Sequence[Array]) -> Array:
+    cells = zip(rows.inputs, rows.targets.reshape(len(rows.targets), -1), *texts, strict=True)
+    return np.fromiter((hash((x.tobytes(), y.tobytes(), *others)) for x, y, *others in cells), np.int64)
 
 
 def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[str, str]:

@@ -1,0 +1,105 @@
+"""Tests of hosting data as it comes: one labelled table, ids of several columns, and small test sets."""
+
+import io
+from dataclasses import replace
+
+import numpy as np
+import pandas as pd
+import pytest
+from click.testing import CliRunner
+
+from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
+from zarathustra.cli.owner.init import init
+from zarathustra.core.errors import Invalid
+from zarathustra.drafting.options import Options
+from zarathustra.formats.archives import iter_members
+from zarathustra.formats.versions import find_format
+from zarathustra.kinds.predictions.entries import convert_predictions
+from zarathustra.sdk.competitions.creating.creation import build_competition
+from zarathustra.sdk.evaluation.holdout import score_as_operators
+from zarathustra.sdk.publishing.folders import load_project
+
+CLASS = Options(deadline=DEADLINE, target="y", is_invited=True, is_predictions=True)
+MODELS = replace(CLASS, is_predictions=False, baseline="linear")
+
+
+def make_table(rows):
+    """Return passengers, who are sorted by their label."""
+    random = np.random.default_rng(0)
+    columns = {"day": random.integers(0, 9, rows), "cabin": [f'C/{one}, "S"' for one in random.permutation(rows)]}
+    return pd.DataFrame(columns | {"family": random.integers(0, rows // 5, rows), "y": 2 * np.arange(rows) // rows})
+
+
+def read_files(artefacts):
+    return [pd.read_csv(io.BytesIO(content)) for _, content in iter_members(artefacts.attachments["data.zip"])]
+
+
+async def score(draft, entry):
+    model = convert_predictions(entry, get_template(draft))
+    (opening,) = await score_as_operators(draft.artefacts, draft.artefacts.data, [])
+    (scores,) = await score_as_operators(draft.artefacts, draft.test_set, [model])
+    assert opening.code.name == "VALID"
+    return draft.measure.to_value(scores.challenger_score)
+
+
+async def test_id_of_several_columns_is_matched_by_value(tmp_path):
+    ids = pd.MultiIndex.from_product([["sj", "iq"], pd.date_range("2008-01-10", periods=5), range(10)])
+    solution = pd.DataFrame({"cases": np.arange(100) * 37 % 11}, ids.set_names(["city", "day", "ward"]))
+    solution.assign(rain=1)[["rain"]].to_csv(write_data(tmp_path) / "features.csv")
+    draft = build(tmp_path, solution, id_column=["city", "day", "ward"], metric="mae", is_invited=True)
+    assert draft.artefacts.attachments["sample_submission.csv"].startswith(b"city,day,ward,cases\nsj,2008-01-10,0,")
+    assert await score(draft, solution["cases"][::-1] + 2) == pytest.approx(2, abs=1e-4)
+    entry = solution.reset_index()
+    assert await score(draft, entry.assign(day=entry["day"].dt.strftime("%d.%m.%Y"), city=entry.city.str.upper())) == 0
+    with pytest.raises(Invalid, match="such as 'sj, 2008-01-10, 0'"):
+        await score(draft, entry[1:])
+
+
+async def test_table_is_split_repeatably_with_all_columns_and_without_its_order():
+    table = make_table(890)
+    draft, again = (build_competition(table, CLASS) for _ in range(2))
+    test, training = read_files(draft.artefacts)
+    assert (len(training), len(test), list(test)) == (623, 267, ["id", "day", "cabin", "family"])
+    assert sorted([*test["cabin"], *training["cabin"]]) == sorted(table["cabin"])
+    assert await score(draft, test.merge(table)[["id", "y"]]) == 1
+    assert abs(test.merge(table)["y"].autocorr()) < 0.2
+    assert draft.artefacts.attachments == again.artefacts.attachments
+
+
+@pytest.mark.parametrize("option", ["group", "time"])
+def test_table_is_split_by_group_or_time_with_a_leaderboard(option):
+    draft = build_competition(make_table(2_500), replace(CLASS, dropped=["day"], **{option: "family"}))
+    test, training = read_files(draft.artefacts)
+    assert not set(test["family"]) & set(training["family"])
+    assert (test["family"].min() > training["family"].max()) == (option == "time")
+    assert draft.leaderboard_labels
+    assert "day" not in training
+
+
+def test_newest_format_is_used_only_for_a_small_test_set(tmp_path):
+    drafts = [build(tmp_path, make_solution(rows), is_invited=True) for rows in (499, 500)]
+    drafts += [build_competition(make_table(rows), CLASS) for rows in (300, 1_000)]
+    found = [(one.measure.test_rows, find_format(one.artefacts.evaluator)[-1]) for one in drafts]
+    assert found == [(499, "6"), (500, "4"), (100, "6"), (500, "4")]
+
+
+def test_prize_cannot_be_added_to_a_small_class(tmp_path):
+    make_table(1_000).to_csv(tmp_path / "prize.csv", index=False)
+    make_table(400).to_csv(tmp_path / "class.csv", index=False)
+    for name, more in (("prize", ["--prize", "2 ETH"]), ("class", [])):
+        line = f"{tmp_path}/{name} --data {tmp_path}/{name}.csv --target y --predictions --invited --deadline 9d"
+        assert CliRunner().invoke(init, [*line.split(), *more], catch_exceptions=False).exit_code == 0
+        load_project(tmp_path / name)
+    (tmp_path / "prize" / "terms.toml").replace(tmp_path / "class" / "terms.toml")
+    with pytest.raises(Invalid, match="fewer than 500 hidden rows"):
+        load_project(tmp_path / "class")
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+def test_dropped_text_suggests_predictions_and_causes_no_duplicates(copies):
+    table = make_table(300).drop(columns="family")
+    table = pd.concat([table, table[: 60 * (copies - 1)]])
+    warnings = " ".join(build_competition(table.assign(RowId=[f"r{n}" for n in range(len(table))]), MODELS).warnings)
+    assert "in 'cabin' is left out" in warnings
+    assert "add --predictions" in warnings
+    assert ("duplicates" in warnings) == (copies == 2)

@@ -1,0 +1,114 @@
+"""Splits one labelled table into the public training and test files of a prediction competition, and its solution."""
+
+import csv
+from dataclasses import replace
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+import pyarrow as pa
+from pyarrow import parquet
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.features import Rows, format_count, is_classification
+from zarathustra.datasets.sources import is_image_folder, read_cells
+from zarathustra.datasets.splits import MAX_LEADERBOARD_ROWS, Split
+from zarathustra.datasets.tables.arrow_files import BATCH_ROWS
+from zarathustra.datasets.tables.arrow_types import convert_to_text
+from zarathustra.datasets.tables.columns import parse_columns
+from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, refuse, sample_row_mask
+from zarathustra.drafting.options import ID, Options
+from zarathustra.drafting.splitting import describe_split, find_keys, require_training_rows, split_rows
+from zarathustra.formats.metrics import get_metric
+from zarathustra.formats.preprocessing import is_present
+from zarathustra.kinds.predictions.ids import has_columns
+from zarathustra.kinds.predictions.lookup import MAX_ROWS
+from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, USAGE, read_distinct_ids
+
+HASHED_ROWS: Final = 1_000
+
+
+def split_table(source: Path | Any, folder: Path, options: Options) -> RawTable:
+    """Write the training and test files into a folder, with their cells unchanged, and return the solution.
+
+    A table without a column of ids gets one. Raises Invalid with the cause.
+    """
+    if options.target is None or (isinstance(source, Path) and is_image_folder(source)):
+        why = "--predictions needs one table and its --target, or any files and a --solution with the hidden labels"
+        raise Invalid(Reason.BAD_SETTING, why)
+    labels = [options.target, *options.other_targets, *filter(None, [options.weight])]
+    keys = list(filter(None, [options.group or options.time]))
+    needed = [*labels, *keys, *(name for name in options.id_columns if name != ID)]
+    raw = read_cells(source, Request(needed, options.dropped))
+    labels, keys = ([find_column(name, raw.cells.column_names) for name in names] for names in (labels, keys))
+    if has_ids := options.id_columns != (ID,) or has_columns(raw.cells.column_names, [ID]):
+        read_distinct_ids(raw, options.id_columns)
+    split = _split(raw, labels, keys, options)
+    rows, count = np.concatenate([split.public, split.leaderboard, split.hidden]), len(split.public)
+    cells = raw.cells.take(rows)
+    cells = cells if has_ids else cells.add_column(0, ID, pa.array(1 + np.arange(len(rows))))
+    training = _write(cells[:count], folder / "train", is_typed=raw.is_typed)
+    test = _write(cells[count:].drop_columns(list(set(labels))), folder / "test", is_typed=raw.is_typed)
+
+    ids = [find_column(name, cells.column_names) for name in options.id_columns]
+    solution = cells[count:].select(list(dict.fromkeys([*ids, *labels, *keys])))
+    usage = pa.array([PUBLIC] * len(split.leaderboard) + [PRIVATE] * len(split.hidden))
+    solution = solution.add_column(0, USAGE.upper() if USAGE in solution.column_names else USAGE, usage)
+    files = f"{training} with {format_count(count)}, and {test} with {describe_split(options)}"
+    return replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes={"files": files, **split.notes})
+
+
+def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) -> Split:
+    kinds: dict[str, Kind] = dict.fromkeys(keys if options.group else (), "text")
+    chosen = replace(raw, cells=raw.cells.select(list(dict.fromkeys([*labels, *keys]))))
+    table = replace(parse_columns(chosen, kinds, decimal=options.decimal, default=raw.decimal), target=labels[0])
+    if nested := [name for name in labels if name not in table.columns or table.columns[name].ndim > 1]:
+        raise refuse(f"the column {nested[0]!r} must hold one number or class in each row")
+    order = _shuffle(raw, labels[0])
+    order = order[np.all([is_present(table.columns[name][order]) for name in labels], axis=0)]
+    is_forced = options.has_classes or (options.metric is not None and get_metric(options.metric).is_classification)
+    classes = None
+    if is_classification(table, forced=is_forced):
+        classes = np.unique(table.columns[table.target][order], return_inverse=True)[1]
+    values = find_keys(table.columns, table.target, options)
+    split = split_rows(
+        np.arange(len(order)),
+        None if values is None else values[order],
+        options,
+        classes=classes,
+        most=MAX_ROWS - MAX_LEADERBOARD_ROWS,
+    )
+    require_training_rows(split)
+    notes = {**raw.notes, **split.notes}
+    if unlabelled := len(raw.lines) - len(order):
+        notes["without target"] = f"{format_count(unlabelled)} left out"
+    parts = split.public, split.hidden, split.leaderboard
+    public, hidden, board = (
+        order[np.sort(one) if options.group else one] for one in parts
+    )  # ids must not follow groups
+    return Split(public, hidden, notes, board)
+
+
+def _shuffle(raw: RawTable, target: str) -> Rows:
+    """Return a random order of the rows that only the host can repeat, since the table may be sorted by its label."""
+    sample = raw.cells.filter(sample_row_mask(len(raw.lines), HASHED_ROWS))
+    texts = (convert_to_text(column) for column in (raw.cells[target], *sample.columns))
+    digest = sha256(ascii([one.to_pylist() for one in texts if one is not None]).encode()).digest()
+    return np.random.default_rng(int.from_bytes(digest)).permutation(len(raw.lines))
+
+
+def _write(cells: pa.Table, stem: Path, *, is_typed: bool) -> str:
+    """Write a table as CSV, or as Parquet if its types would be lost, and return the file's name."""
+    texts = [] if is_typed else list(map(convert_to_text, cells.columns))
+    if is_typed or any(one is None for one in texts):
+        parquet.write_table(cells, path := stem.with_suffix(".parquet"))
+        return path.name
+    with (path := stem.with_suffix(".csv")).open("w", encoding="utf-8", newline="") as file:
+        writer = csv.writer(file)
+        writer.writerow(cells.column_names)
+        for start in range(0, len(cells), BATCH_ROWS):
+            batch = (one[start : start + BATCH_ROWS].to_pylist() for one in texts if one is not None)
+            writer.writerows(zip(*batch, strict=True))
+    return path.name

@@ -2,7 +2,8 @@
 import { isNumber } from "./cells.js";
 import { cleanText, foldCase, quote, TRY_COMMAND_LINE } from "./texts.js";
 
-const DELIMITERS = [",", ";", "\t", "|"];
+const DELIMITERS = [",", ";", "\t", "|", " "];
+const MIN_UNIFORM = 0.8; // of the rows, for spaces to count as the delimiter
 const DECLARED_DELIMITER = /^"?sep=([,;\t|])"?[,;\t]*(?=\n)/i; // as Excel writes it
 const OTHER_FORMAT = /^(PK\x03\x04|PAR1|ARROW1|BZh|\x1f|\s*[[{]\s*["{[])|\0/;
 const TOTAL = /^(totals?|grand total|sum|average|summe|gesamt|somme|suma):*$/i;
@@ -11,12 +12,14 @@ const MAX_FOOTER_ROWS = 10;
 const MAX_NAMES_SHOWN = 20;
 
 // Return a table that has the columns `needed`: its `columns` by name, its rows' `lines`, and its likely `decimal` mark.
-export function readTable(content, needed) {
+// The expected `names`, and the `ids` in the first needed column, help to recognize its header and its last rows.
+export function readTable(content, request) {
+  const { needed, ids } = request;
   const decoded = decode(content);
   if (OTHER_FORMAT.test(decoded.slice(0, 1_000))) throw new Error(`this is not a CSV file: save it as CSV, ${TRY_COMMAND_LINE}`);
   const text = decoded.replace(DECLARED_DELIMITER, "");
-  const delimiter = DECLARED_DELIMITER.exec(decoded)?.[1] ?? chooseDelimiter(text, needed);
-  const all = readFilledRows(text, delimiter);
+  const delimiter = DECLARED_DELIMITER.exec(decoded)?.[1] ?? chooseDelimiter(text, request);
+  const all = repairHeader(readFilledRows(text, delimiter), request);
   if (!all.length) throw new Error("the file is empty");
   const start = findHeader(all.slice(0, HEAD_ROWS), needed);
   const [names, body] = [parseHeader(all[start], needed), all.slice(start + 1)];
@@ -24,7 +27,7 @@ export function readTable(content, needed) {
   for (const name of needed) findColumn(name, [...new Set(names)]);
   const repeated = names.find((name, position) => names.lastIndexOf(name) !== position);
   if (repeated) throw new Error(`the column ${quote(repeated)} appears twice: rename one`);
-  const rows = selectData(body, names);
+  const rows = selectData(body, names, ids);
   const columns = names
     .map((name, position) => [name, rows.map(({ cells }) => cells[position] ?? "")])
     .filter(([name, cells], position) => name !== `column ${position + 1}` || cells.some(Boolean));
@@ -74,19 +77,42 @@ function decode(content) {
 
 function readFilledRows(text, delimiter, limit = Infinity) {
   const rows = [];
-  for (const row of splitRows(text, delimiter)) if (row.cells.some(Boolean) && rows.push(row) >= limit) break;
+  const compact = delimiter === " " ? text.replace(/ +/g, " ").replace(/^ | $/gm, "") : text;
+  for (const row of splitRows(compact, delimiter)) if (row.cells.some(Boolean) && rows.push(row) >= limit) break;
   return rows;
 }
 
 // Prefer the delimiter that finds the needed column, and then the one that gives the most uniform rows.
-function chooseDelimiter(text, needed) {
+function chooseDelimiter(text, request) {
   const scored = DELIMITERS.map((delimiter) => {
-    const rows = readFilledRows(text, delimiter, HEAD_ROWS);
-    const header = rows[findHeader(rows, needed)]?.cells ?? [];
+    const rows = repairHeader(readFilledRows(text, delimiter, HEAD_ROWS), request);
+    const header = rows[findHeader(rows, request.needed)]?.cells ?? [];
     const uniform = header.length > 1 ? rows.filter(({ cells }) => cells.length === header.length).length : 0;
-    return { delimiter, named: countNames(header, needed), uniform };
+    const named = countNames(header, request.needed);
+    if (delimiter !== " ") return { delimiter, named, uniform };
+    return { delimiter, named: uniform > MIN_UNIFORM * rows.length ? named : 0, uniform: -1 }; // the last resort
   });
   return scored.sort((one, other) => other.named - one.named || other.uniform - one.uniform)[0].delimiter;
+}
+
+// Restore the expected names in the first row, where NumPy or R has changed them.
+function repairHeader(rows, { needed, names, ids }) {
+  if (rows.length < 2) return rows;
+  const [first, ...body] = rows.slice(0, HEAD_ROWS).map(({ cells }) => cells);
+  const written = first[0] === "#" && first.length > body[0].length ? first.slice(1) : first;
+  const aliases = new Map();
+  for (const name of names.filter((one) => !written.includes(one))) {
+    for (const alias of [`# ${name}`, `#${name}`, spellAsInR(name)]) aliases.set(alias, aliases.has(alias) ? alias : name);
+  }
+  const cells = written.map((cell) => (names.includes(cell) ? cell : (aliases.get(cell) ?? cell)));
+  const position = cells.map(foldCase).indexOf(foldCase(needed[0]));
+  const isShort = position >= 0 && body.every((row) => row.length === cells.length + 1) && body.some((row) => row.at(-1));
+  const hasRowNames = isShort && 2 * body.filter((row) => ids.has(row[position + 1])).length > body.length;
+  return rows.with(0, { ...rows[0], cells: hasRowNames ? ["", ...cells] : cells });
+}
+
+function spellAsInR(name) {
+  return (/^(\p{L}|\.(?!\d))/u.test(name) ? "" : "X") + name.replace(/[^\p{L}\p{N}_]/gu, ".");
 }
 
 // Return the header's position, below any titles.
@@ -101,9 +127,6 @@ function parseHeader({ cells, line }, needed) {
   if (!countNames(cells, needed) && cells.filter(Boolean).every(isNumber)) {
     throw new Error(`line ${line} holds numbers: write the columns' names above them`);
   }
-  if (cells.length === 1 && !countNames(cells, needed) && countNames(cells[0].split(" "), needed)) {
-    throw new Error(`line ${line}: separate the columns with commas, ${TRY_COMMAND_LINE}`);
-  }
   return cells.map((name, position) => name || `column ${position + 1}`);
 }
 
@@ -116,10 +139,11 @@ function validateRows(rows, width) {
 }
 
 // Leave out repeated headers, and totals and footnotes below the last row.
-function selectData(body, names) {
+function selectData(body, names, ids) {
   const rows = body.filter(({ cells }) => names.some((name, position) => cells[position] !== name));
   const isFooter = ({ cells }) => {
     const [text, ...others] = cells.filter(Boolean);
+    if (ids.has(text)) return false;
     const isRemark = !others.length && names.length > 2 && !isNumber(text);
     return (isRemark || TOTAL.test(text)) && body.filter((row) => row.cells[cells.indexOf(text)] === text).length === 1;
   };

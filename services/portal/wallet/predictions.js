@@ -47,7 +47,8 @@ function normalizeCell(text) {
 // Return the columns of predictions, in the order of the row numbers. A class is given by its number.
 export function readPredictions(content, template, index, warn) {
   if (template.rows > index.ids.length) throw new Error("the owner's sample submission does not fit the project's architecture");
-  const table = readTable(content, template.idColumns);
+  const names = [...template.idColumns, ...template.targets, ...template.classes];
+  const table = readTable(content, { needed: template.idColumns, names, ids: new Set(index.ids.map((id) => id.split(SEPARATOR)[0])) });
   const idColumns = template.idColumns.map((name) => findColumn(name, [...table.columns.keys()]));
   const positions = matchRows(idColumns.map((name) => table.columns.get(name)), table.lines, template, index);
   for (const name of idColumns) table.columns.delete(name);
@@ -104,6 +105,7 @@ function readValues(table, template, warn) {
   if (form === "NUMBER") {
     return readNumbers(table, names, { high: maxValue, ...(template.isNonnegative ? { low: 0, tolerance: 1 } : { low: -maxValue }) });
   }
+  requireScores(table, names);
   if (!hasTargets(names) && names[0] !== "0" && matchClasses(classes, names)[0] === 0) {
     throw new Error(`the column is named after the class ${quote(classes[0])}, but must predict ${quote(classes[1])}`);
   }
@@ -125,14 +127,29 @@ function findTargetColumns(names, targets) {
 }
 
 // Throw if the sample's constant is still in place, beside a column that would be ignored.
-function requireFilledIn({ columns }, used) {
-  const varies = (name) => columns.get(name).some((cell, _, cells) => cell !== cells[0]);
-  const added = !used.some(varies) && [...columns.keys()].find((name) => !INDEX_COLUMNS.includes(name) && varies(name));
+function requireFilledIn(table, used) {
+  const added = findIgnoredColumn(table, used, 1);
   if (!added) return;
   throw new Error(
     `the column ${quote(used[0])} has the same value in every row, and ${quote(added)} would be ignored: write your ` +
       `predictions into ${quote(used[0])}, or remove one of the two columns`,
   );
+}
+
+// Throw for hard labels beside a column that may have the scores.
+function requireScores(table, used) {
+  const added = findIgnoredColumn(table, used, 2);
+  if (!added) return;
+  throw new Error(
+    `the column ${quote(used[0])} has only two values, but the metric scores probabilities, and ${quote(added)} would be ` +
+      `ignored: write your probabilities into ${quote(used[0])}, or remove the other columns`,
+  );
+}
+
+// Return an unused column with more than `maxValues` distinct values, if no used column has that many.
+function findIgnoredColumn({ columns }, used, maxValues) {
+  const varies = (name) => new Set(columns.get(name)).size > maxValues;
+  return !used.some(varies) && [...columns.keys()].find((name) => !INDEX_COLUMNS.includes(name) && varies(name));
 }
 
 function readNumbers(table, names, { low, high, tolerance = 0 }) {

@@ -30,6 +30,7 @@ from zarathustra.datasets.tables.layout import (
     count_matching_columns,
     find_header,
     parse_header,
+    repair_header,
     select_data,
 )
 from zarathustra.datasets.tables.table import Cell, RawTable, Request, clean_text, refuse
@@ -68,10 +69,10 @@ def split_csv(content: bytes, request: Request) -> RawTable:
     """Return the requested columns as strings. Raises Invalid(BAD_DATA) with the line that cannot be split."""
     csv.field_size_limit(max(csv.field_size_limit(), MAX_CELL_BYTES))
     content, notes = convert_to_utf8(content)
-    sheet = _find_sheet(content, request.needed)
+    sheet = _find_sheet(content, request)
     if sheet.delimiter == "\t" and _has_literal_quotes(content, len(sheet.names)):
         content = _QUOTED_CELL.sub(lambda cell: b'"%b"' % cell[0].replace(b'"', b'""'), content)
-        sheet = replace(_find_sheet(content, request.needed), notes={"quotes": "read as part of the text"})
+        sheet = replace(_find_sheet(content, request), notes={"quotes": "read as part of the text"})
     content = _check_quotes(content, sheet)
     raw = _split_with_arrow(content, sheet, request) or _split_with_python(content, sheet, request)
     if not len(raw.lines):
@@ -97,10 +98,11 @@ def convert_to_utf8(content: bytes) -> tuple[bytes, dict[str, str]]:
     return content.decode("cp1252", errors="replace").encode(), {"encoding": note}
 
 
-def _find_sheet(content: bytes, needed: Sequence[str]) -> Sheet:
+def _find_sheet(content: bytes, request: Request) -> Sheet:
     declared = re.match(rb'(?i)"?sep=([ -~\t])"?[,;\t]*[\r\n]', content)  # Excel's way to name the delimiter
     skipped = 1 if declared else 0
-    heads = {one: _read_head(content, one, skipped) for one in ([declared[1].decode()] if declared else DELIMITERS)}
+    needed, delimiters = request.needed, [declared[1].decode()] if declared else DELIMITERS
+    heads = {one: repair_header(_read_head(content, one, skipped), request) for one in delimiters}
     delimiter = max(heads, key=lambda one: _score_delimiter(heads[one], needed, is_last_resort=one == " "))
     rows = heads[delimiter]
     if not rows:

@@ -1,5 +1,6 @@
 """Finds the table in a CSV file or a worksheet: its header below any titles, and its end above totals and footnotes."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import accumulate
@@ -37,6 +38,29 @@ def find_header(rows: Sequence[Row], needed: Sequence[str]) -> int:
     return next((position for position, count in enumerate(filled) if 2 * count > width), 0)
 
 
+def repair_header(rows: list[Row], request: Request) -> list[Row]:
+    """Return a CSV file's first rows with the expected names, where NumPy or R has changed them."""
+    if not request.names or len(rows) < 2:
+        return rows
+    (line, cells), *body = rows
+    if cells[0] == "#" and len(cells) > len(body[0][1]):  # `numpy.savetxt` writes the header as a comment
+        cells = cells[1:]
+    aliases: dict[str, str] = {}
+    for name in (name for name in request.names if name not in cells):
+        for alias in {f"# {name}", f"#{name}", _spell_as_in_r(name)}:
+            aliases[alias] = alias if alias in aliases else name
+    cells = [cell if cell in request.names else aliases.get(cell, cell) for cell in cells]
+    folded, key = list(map(fold_name, cells)), fold_name(request.needed[0])
+    if key in folded and all(len(row) == len(cells) + 1 for _, row in body) and any(row[-1] for _, row in body):
+        shifted = sum(row[folded.index(key) + 1] in request.ids for _, row in body)
+        cells = ["", *cells] if 2 * shifted > len(body) else cells  # `write.table` has no header for its row names
+    return [(line, cells), *body]
+
+
+def _spell_as_in_r(name: str) -> str:
+    return ("" if re.match(r"[^\W\d_]|\.(?!\d)", name) else "X") + re.sub(r"\W", ".", name)
+
+
 def count_matching_columns(cells: Sequence[str], needed: Sequence[str]) -> int:
     """Return how many of the needed column names a row has."""
     return len({fold_name(cell) for cell in cells} & {fold_name(name) for name in needed})
@@ -53,7 +77,7 @@ def parse_header(row: Row, needed: Sequence[str]) -> list[str]:
 
 def select_data(raw: RawTable, request: Request) -> RawTable:
     """Return the requested columns. For training, also drop repeated headers, footers and unnamed empty columns."""
-    raw = _remove_non_data(raw) if request.is_training else raw
+    raw = _remove_non_data(raw, request.ids) if request.is_training else raw
     names, columns = raw.cells.column_names, raw.cells.columns
     unused = [one for one, name in enumerate(names) if name == f"column {one + 1}" and not columns[one].drop_null()]
     selected = [
@@ -64,7 +88,7 @@ def select_data(raw: RawTable, request: Request) -> RawTable:
     return replace(raw, cells=raw.cells.select(selected))
 
 
-def _remove_non_data(raw: RawTable) -> RawTable:
+def _remove_non_data(raw: RawTable, ids: frozenset[str]) -> RawTable:
     """Leave out repeated headers, and totals and footnotes below the last row."""
     is_header = np.ones(len(raw.lines), bool)
     for name, column in zip(raw.cells.column_names, raw.cells.columns, strict=True):
@@ -72,19 +96,19 @@ def _remove_non_data(raw: RawTable) -> RawTable:
             is_header &= column.type == "string" and pc.equal(column, name).fill_null(False).to_numpy()
     raw = raw.keep(~is_header, {"repeated header": f"{is_header.sum()} rows left out"})
     end = len(raw.lines)
-    while end > max(1, len(raw.lines) - MAX_FOOTER_ROWS) and _is_footer(raw, end - 1):
+    while end > max(1, len(raw.lines) - MAX_FOOTER_ROWS) and _is_footer(raw, end - 1, ids):
         end -= 1
     lines = ", ".join(map(str, raw.lines[end:]))
     return raw.keep(np.arange(len(raw.lines)) < end, {"below the rows": f"totals or notes left out: line {lines}"})
 
 
-def _is_footer(raw: RawTable, row: int) -> bool:
+def _is_footer(raw: RawTable, row: int, ids: frozenset[str]) -> bool:
     """Return whether a row is a footer: it starts with "Total" or is a lone remark, and that text is unique."""
     filled = [column for column in raw.cells.columns if column[row].is_valid]
     if not filled or filled[0].type != "string":
         return False
     text = clean_text(filled[0][row].as_py())
     is_remark = len(filled) == 1 and raw.cells.num_columns > 2 and not is_number(text)
-    if not is_remark and text.lower().rstrip(":") not in TOTALS:
+    if text in ids or (not is_remark and text.lower().rstrip(":") not in TOTALS):
         return False
     return bool(pc.sum(pc.equal(filled[0], filled[0][row])).as_py() == 1)

@@ -49,12 +49,15 @@ class Table:
 class Request:
     """Selects the columns to read: all except `dropped` for training, and only `needed` for prediction.
 
-    For prediction, no row is left out.
+    For prediction, no row is left out. If the caller knows a file's column `names`, or the `ids` in its first needed
+    column, these help to recognize its header and its last rows.
     """
 
     needed: Sequence[str]
     dropped: Sequence[str] = ()
     is_training: bool = True
+    names: Sequence[str] = ()
+    ids: frozenset[str] = frozenset()
 
     def select(self, names: Sequence[str]) -> list[int]:
         """Return the positions of the requested columns. Raises Invalid(BAD_DATA) if one is absent or ambiguous."""

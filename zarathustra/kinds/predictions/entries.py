@@ -32,6 +32,7 @@ from zarathustra.kinds.predictions.ids import (
     read_ids,
     read_texts,
     require_distinct,
+    split_ids,
 )
 from zarathustra.kinds.predictions.lookup import encode_lookup, rank_classes
 
@@ -108,7 +109,9 @@ def _load(source: Path | Any, template: Template) -> RawTable:
     if hasattr(type(source), "to_frame") and set(getattr(getattr(source, "index", None), "names", ())) == {None}:
         source = _name_index(source, template)
     size = BASE_BYTES + count * (ROW_BYTES + CELL_BYTES * (len(setup.target.classes) + len(setup.target_names)))
-    raw = read_cells(source, Request(setup.id_columns), max_bytes=min(size, MAX_TABLE_BYTES))
+    names = (*setup.id_columns, *setup.target_names, *list_classes(setup))
+    request = Request(setup.id_columns, names=names, ids=frozenset(split_ids(template.ids)[0]))
+    raw = read_cells(source, request, max_bytes=min(size, MAX_TABLE_BYTES))
     if len(raw.lines) > 2 * count:  # a few surplus rows are reported with their lines
         raise refuse(f"the table has {len(raw.lines):,} rows, but this competition has only {count:,} ids")
     return raw
@@ -148,8 +151,8 @@ def _read_values(raw: RawTable, template: Template) -> Array:
         return _read_class_probabilities(raw, by_class, template)
     names = _find_target_columns(others, setup.target_names)
     _require_filled_in(raw, names, others)
-    if form in (Form.SCORE, Form.PROBABILITY) and not has_columns(names, setup.target_names):
-        _require_second_class(names[0], setup.target.classes)
+    if form in (Form.SCORE, Form.PROBABILITY):
+        _require_scores(raw, names, others, setup)
     if form is Form.CLASS:
         return np.column_stack([_read_classes(raw, name, setup) for name in names])
     if form is Form.RANKING:
@@ -164,14 +167,19 @@ def _read_values(raw: RawTable, template: Template) -> Array:
 
 def _require_filled_in(raw: RawTable, used: Sequence[str], names: Sequence[str]) -> None:
     """Raise Invalid(BAD_DATA) if the sample's constant is still in place, beside a column that would be ignored."""
-    ignored = [name for name in names if name not in (*used, *INDEX_COLUMNS)]
-    if not ignored or any(len(set(read_texts(raw, name))) > 1 for name in used):
-        return
-    if added := next((name for name in ignored if len(set(read_texts(raw, name))) > 1), None):
+    if added := _find_ignored_column(raw, used, names, max_values=1):
         raise refuse(
             f"the column {used[0]!r} has the same value in every row, and {added!r} would be ignored: write your "
             f"predictions into {used[0]!r}, or remove one of the two columns"
         )
+
+
+def _find_ignored_column(raw: RawTable, used: Sequence[str], names: Sequence[str], *, max_values: int) -> str | None:
+    """Return an unused column with more than `max_values` distinct values, if no used column has that many."""
+    ignored = [name for name in names if name not in (*used, *INDEX_COLUMNS)]
+    if not ignored or any(len(set(read_texts(raw, name))) > max_values for name in used):
+        return None
+    return next((name for name in ignored if len(set(read_texts(raw, name))) > max_values), None)
 
 
 def _find_class_columns(names: Sequence[str], classes: Sequence[str]) -> list[str]:
@@ -181,9 +189,16 @@ def _find_class_columns(names: Sequence[str], classes: Sequence[str]) -> list[st
     return [names[codes.index(code)] for code in range(len(classes))] if is_complete else []
 
 
-def _require_second_class(name: str, classes: Sequence[str]) -> None:
-    """Raise Invalid(BAD_DATA) if a column's name says that it has the other probability. pandas names any column 0."""
-    if name != "0" and match_classes(classes, [name])[0] == 0:
+def _require_scores(raw: RawTable, used: Sequence[str], names: Sequence[str], setup: PredictionFiles) -> None:
+    """Raise Invalid(BAD_DATA) for hard labels beside a column that may have the scores, or for the wrong class."""
+    if added := _find_ignored_column(raw, used, names, max_values=2):
+        raise refuse(
+            f"the column {used[0]!r} has only two values, but the metric scores probabilities, and {added!r} would be "
+            f"ignored: write your probabilities into {used[0]!r}, or remove the other columns"
+        )
+    classes = setup.target.classes
+    is_renamed = not has_columns(used, setup.target_names) and used[0] != "0"  # pandas names any column 0
+    if is_renamed and match_classes(classes, used)[0] == 0:
         raise refuse(f"the column is named after the class {classes[0]!r}, but must predict {classes[1]!r}")
 
 

@@ -11,8 +11,8 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.containers import TABLE_ENDINGS
 from zarathustra.datasets.features import Rows
-from zarathustra.datasets.sources import load_cells
-from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, sample_row_mask
+from zarathustra.datasets.sources import load_cells, read_cells
+from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, fold_name, sample_row_mask
 from zarathustra.kinds.predictions.ids import has_columns, join_columns, mark_first_matches, read_texts
 from zarathustra.kinds.predictions.solution import Solution
 
@@ -44,11 +44,12 @@ def iter_tables(files: Mapping[str, Path], solution: Solution, *, first: str = "
         stem = PurePosixPath(name.lower()).name.partition(".")[0]
         return stem != first, first not in name.lower(), -files[name].stat().st_size
 
+    ids = frozenset(solution.ids)
     names = [name for name in files if TABLES & set(PurePosixPath(name.lower()).suffixes)]
     for name in sorted(names, key=rank)[:MAX_TABLES]:
         for needed in (solution.id_columns, ()):  # an index of pandas is read only if it is needed
             try:
-                raw = load_cells(files[name], needed)
+                raw = read_cells(files[name], Request(needed, ids=ids))
             except Invalid:  # any file may be published, whether or not it is a table
                 continue
             yield name, raw

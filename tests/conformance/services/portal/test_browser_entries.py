@@ -120,6 +120,7 @@ def vary_values(table: pd.DataFrame) -> Iterator[bytes]:
     renamed = [table.rename(columns={last: name}) for name in ("guess", "False", "0", "id")]
     for one in (*renamed, table[::-1], table[["id"]], table.assign(**{last: 1}, new=table[last]), table.round(3)):
         yield one.to_csv(index=False).encode()
+    yield table.assign(y=BITS[:SHORT], chance=CHANCES[:SHORT]).to_csv(index=False).encode()
     yield table.to_csv(sep=";", decimal=",").encode()
 
 
@@ -177,11 +178,36 @@ def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> N
         assert summarize(result) == summarize(convert(variant, both.short, tmp_path)), variant
 
 
+@pytest.mark.parametrize("ids", [["row id"], ["row id", "week"]])
+def test_both_readers_take_the_files_of_numpy_and_r(ids: list[str], tmp_path: Path) -> None:
+    keys = pd.DataFrame({"row id": [*(f"r{row}" for row in range(99)), "total"], "week": np.arange(100) % 7})[ids]
+    classes = ["1st", "High Cost", "low"]
+    draft = build(tmp_path, keys.assign(y=np.resize(classes, 100)), id_column=ids, metric="log-loss", is_invited=True)
+    table = keys.join(pd.DataFrame(np.random.default_rng(0).dirichlet([1] * 3, 100), columns=classes))
+    in_r = table.rename(columns={"row id": "row.id", "1st": "X1st", "High Cost": "High.Cost"})
+    plain, reordered = (one.to_csv(index=False) for one in (table, table.iloc[::-1, ::-1]))
+    good = [plain, reordered, plain.upper().replace("TOTAL", "total"), f"# {plain}", f"# {reordered}", in_r.to_csv()]
+    good += [in_r.to_csv(sep=one, index_label=False, quoting=quoting) for one in " ,\t" for quoting in (0, 2)]
+    good += ["# " + in_r.to_csv(sep=" ", index=False), in_r.to_csv(sep=" ", index=False).replace(" ", "  ")]
+    bad = {
+        table.assign(**dict.fromkeys(classes)).to_csv(index=False): "line 2: '1st' is empty",
+        edit_cell(table, len(ids) - 1, "").decode(): f"line 5: the column {ids[-1]!r} is empty",
+        edit_cell(table, len(ids) - 1, "9").decode(): "9' is not a row",
+        table[1:].to_csv(): "no prediction for 1 of",
+    }
+    files, sample = [one.encode() for one in (*good, *bad)], draft.artefacts.attachments["sample_submission.csv"]
+    served = build_template(draft.artefacts.spec, save({"x": np.array([[0]])}))
+    found = list(map(summarize, run_script(*(["convert", served, sample.decode(), one.hex()] for one in files))))
+    assert found == [summarize(convert(one, get_template(draft), tmp_path)) for one in files]
+    assert found[: len(good)] == [(convert_predictions(table, get_template(draft)).hex(), [])] * len(good)
+    assert all(why in error for why, error in zip(bad.values(), found[len(good) :], strict=True))
+
+
 def test_browser_names_the_command_line_for_formats_that_only_it_reads(tmp_path: Path) -> None:
     both = Comparison("number", tmp_path)
     table = both.table[:SHORT]
     files = [edit_cell(table, -1, text) for text in ("$5", "(5)", "1 000", "−5")]
-    files += [gzip.compress(files[0]), table.to_parquet(), table.to_csv(sep=" ", index=False).encode()]
+    files += [gzip.compress(files[0]), table.to_parquet()]
     for file, result in zip(files, run_script(*map(both.build_short_call, files)), strict=True):
         assert "model" in convert(file, both.short, tmp_path)
         assert DEFERRED in result["error"]

@@ -75,6 +75,10 @@ def test_classes_are_read_as_libraries_write_them(tmp_path):
         ("id,a,b,c\n100000,1,0,0\n007,1,1,0\nAb,1,0,0", "log-loss", ("a", "b", "c"), "line 3: .* add up to 2"),
         ("id,stays\n100000,0.1\n007,0.2\nAb,1", "auc", ("stays", "leaves"), "named after the class 'stays'"),
         ("id,No\n100000,0.1\n007,0.2\nAb,1", "log-loss", ("no", "yes"), "named after the class 'no'"),
+        ("id,y,p\n100000,1,.9\n007,0,.2\nAb,1,.6", "auc", ("0", "1"), "only two values.*'p' would be ignored"),
+        ("id,y,0,1\n100000,1,.1,.9\n007,0,.8,.2\nAb,1,.4,.6", "log-loss", ("0", "1"), "only two values"),
+        ("id,y\n100000,0,5\n007,0,2\nAb,0,1", "rmse", (), "line 2 has 3 cells"),
+        ("id,y\n100000,a b\n007,c c\nAb,a", "map@2", ("a", "b", "c"), "line 3: 'y' has 'c' twice"),
         ("id,p,q\n100000,1,0\n007,1,1\nAb,1,0", "auc", ("0", "1"), "no column 'y'"),
     ],
 )

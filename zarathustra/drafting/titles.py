@@ -6,7 +6,7 @@ from typing import Final
 from zarathustra.core.formatting.sentences import capitalize
 
 # Words in a file's name that say nothing about its subject.
-GENERIC: Final = re.compile(r"data(set)?|train(ing)?|test|table|rows|files|public|input|csv|tsv", re.IGNORECASE)
+GENERIC: Final = re.compile(r"(data(set)?|train(ing)?|test|table|rows|files|public|input|csv|tsv)\d*", re.IGNORECASE)
 
 
 def build_title(target: str, source: str) -> str:

@@ -73,7 +73,9 @@ def build_table(
     target = find_column(target, names)
     has_target = raw.cells[target].is_valid().to_numpy()
     raw = _sample_rows(raw.keep(has_target, {}))
-    kinds: dict[str, Kind] = {find_column(name, names): "text" for name in texts}
+    flags = [] if raw.is_typed else [name for name in names if name != target and _has_booleans(raw.cells[name])]
+    kinds: dict[str, Kind] = dict.fromkeys(flags, "number")  # as in the formats that have a type for them
+    kinds.update((find_column(name, names), "text") for name in texts)
     table = parse_columns(raw, kinds, decimal=decimal, default=raw.decimal)
     if target not in table.columns:
         raise refuse(f"the target {target!r} has the unsupported type {raw.cells[target].type}")
@@ -91,6 +93,19 @@ def build_table(
         notes["without target"] += f", such as {str(raw.cells[target][row])[:20]!r} on line {raw.lines[row]}"
     columns = table.columns if known.all() else {name: one[known] for name, one in table.columns.items()}
     return replace(table, columns=columns, target=target, notes=notes)
+
+
+def _has_booleans(column: pa.ChunkedArray) -> bool:
+    """Return whether a column of strings holds only True, False and missing values."""
+    if column.type != "string":
+        return False
+    for part in (column[:HEAD_CELLS], column):
+        words = {
+            text.lower() for text in map(clean_text, pc.unique(part).drop_null().to_pylist()) if not is_missing(text)
+        }
+        if not words <= BOOLEANS.keys():
+            return False
+    return bool(words)
 
 
 def _convert_numeric_dates(table: Table, target: str, time: str | None) -> Table:

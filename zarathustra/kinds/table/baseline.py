@@ -86,7 +86,9 @@ class TableCandidates:
         if name == CONSTANT:
             constant = to_value(fit_constant(self._problem), declare_input(architecture.inputs[0]))
             return write_model({architecture.outputs[0]: constant})
-        return import_model(self._fit(name, rows), architecture, rows=self._problem.inputs, preprocessing=self._table)
+        model = self._fit(name, rows)
+        with warnings.catch_warnings(action="ignore", category=UserWarning):  # their advice is for a model's author
+            return import_model(model, architecture, rows=self._problem.inputs, preprocessing=self._table)
 
     def _fit(self, name: str, rows: Rows) -> Any:
         columns = range(len(self._targets))

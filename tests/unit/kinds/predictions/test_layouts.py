@@ -1,6 +1,7 @@
 """Tests of hosting data as it comes: one labelled table, ids of several columns, and small test sets."""
 
 import io
+import warnings
 from dataclasses import replace
 
 import numpy as np
@@ -15,6 +16,7 @@ from zarathustra.drafting.options import Options
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.versions import find_format
 from zarathustra.kinds.predictions.entries import convert_predictions
+from zarathustra.kinds.table.files import write_table
 from zarathustra.sdk.competitions.creating.creation import build_competition
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.publishing.folders import load_project
@@ -99,7 +101,16 @@ def test_prize_cannot_be_added_to_a_small_class(tmp_path):
 def test_dropped_text_suggests_predictions_and_causes_no_duplicates(copies):
     table = make_table(300).drop(columns="family")
     table = pd.concat([table, table[: 60 * (copies - 1)]])
-    warnings = " ".join(build_competition(table.assign(RowId=[f"r{n}" for n in range(len(table))]), MODELS).warnings)
-    assert "in 'cabin' is left out" in warnings
-    assert "add --predictions" in warnings
-    assert ("duplicates" in warnings) == (copies == 2)
+    told = " ".join(build_competition(table.assign(RowId=[f"r{n}" for n in range(len(table))]), MODELS).warnings)
+    assert "in 'cabin' is left out" in told
+    assert "add --predictions" in told
+    assert ("duplicates" in told) == (copies == 2)
+
+
+def test_booleans_with_gaps_are_numbers_and_the_baseline_raises_no_warning(tmp_path):
+    table = make_table(300).assign(asleep=np.resize(["True", "FALSE", "", "NA"], 300), deck=np.resize([*"AB", ""], 300))
+    table.to_csv(path := tmp_path / "table.csv", index=False)
+    with warnings.catch_warnings(action="error", category=UserWarning):
+        artefacts = build_competition(path, MODELS).artefacts
+    rows = pd.read_parquet(io.BytesIO(write_table(artefacts.data, artefacts.preprocessing)["train.parquet"]))
+    assert set(rows["asleep"].fillna(-1)) == {-1, 0, 1}

@@ -173,9 +173,13 @@ class Options:
         return self.is_plain_gain
 
     @property
+    def is_class(self) -> bool:
+        return self.is_invited and self.prize is None
+
+    @property
     def min_hidden_rows(self) -> int:
         """The size of the smallest test set. Luck costs no money in a class."""
-        return MIN_CLASS_ROWS if self.is_invited and self.prize is None else MIN_ROWS
+        return MIN_CLASS_ROWS if self.is_class else MIN_ROWS
 
     @property
     def invited_entries(self) -> int:

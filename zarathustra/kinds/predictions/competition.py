@@ -129,6 +129,7 @@ def _build_parts(data: Path, options: Options, *, subject: str) -> Parts:
         DATA_ARCHIVE: pack_data_files(files, secrets),
     }
     size = len(attachments[DATA_ARCHIVE]) / 2**20
+    about_prize = [CONSTANT_BASELINE, PROMISE] if options.model is None else [PROMISE]
     return Parts(
         architecture=architecture,
         baseline=encode_lookup(setup, template.metric, baseline),
@@ -142,7 +143,7 @@ def _build_parts(data: Path, options: Options, *, subject: str) -> Parts:
             "data": f"{format_count(len(files), 'file')}, {size:,.1f} MiB compressed, without dotfiles",
             **layout.notes,
         },
-        warnings=[*layout.warnings, *([CONSTANT_BASELINE] if options.model is None else []), PROMISE],
+        warnings=[*layout.warnings, *([] if options.is_class else about_prize)],
         leaderboard=leaderboard if has_board and _is_scorable(template, baseline, leaderboard) else None,
         attachments=attachments,
     )

@@ -62,7 +62,7 @@ def read_solution(
     Without `targets`, every other column is one, except `key`, which has the rows' groups or times.
     """
     needed = [*id_columns, *targets, *filter(None, [weight])]
-    raw = source if isinstance(source, RawTable) else load_cells(source, needed)
+    raw = source if isinstance(source, RawTable) else _load(source, needed)
     names = raw.cells.column_names
     id_columns, weight = tuple(find_column(one, names) for one in id_columns), weight and find_column(weight, names)
     usage_column = next((name for name in names if fold_name(name) == USAGE and name not in targets), None)
@@ -92,6 +92,14 @@ def read_solution(
         raw=raw,
         notes=table.notes,
     )
+
+
+def _load(source: Path | Any, needed: Sequence[str]) -> RawTable:
+    try:
+        return load_cells(source, needed)
+    except Invalid as error:
+        error.add_note("The solution must be a table of ids and labels. Name its column of ids with --id.")
+        raise
 
 
 def read_distinct_ids(raw: RawTable, names: Sequence[str]) -> list[str]:

@@ -41,7 +41,8 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> RawTable:
     labels = [options.target, *options.other_targets, *filter(None, [options.weight])]
     keys = list(filter(None, [options.group or options.time]))
     needed = [*labels, *keys, *(name for name in options.id_columns if name != ID)]
-    raw = read_cells(source, Request(needed, options.dropped))
+    dropped = [name for name in options.dropped if not has_columns(keys, [name])]  # a dropped key still splits the rows
+    raw = read_cells(source, Request(needed, dropped))
     labels, keys = ([find_column(name, raw.cells.column_names) for name in names] for names in (labels, keys))
     if has_ids := options.id_columns != (ID,) or has_columns(raw.cells.column_names, [ID]):
         read_distinct_ids(raw, options.id_columns)
@@ -49,8 +50,13 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> RawTable:
     rows, count = np.concatenate([split.public, split.leaderboard, split.hidden]), len(split.public)
     cells = raw.cells.take(rows)
     cells = cells if has_ids else cells.add_column(0, ID, pa.array(1 + np.arange(len(rows))))
-    training = _write(cells[:count], folder / "train", is_typed=raw.is_typed)
-    test = _write(cells[count:].drop_columns(list(set(labels))), folder / "test", is_typed=raw.is_typed)
+    public = cells.drop_columns(keys if len(dropped) < len(options.dropped) else [])
+    training = _write(public[:count], folder / "train", is_typed=raw.is_typed)
+    test = _write(
+        public[count:].drop_columns(list(set(labels) & set(public.column_names))),
+        folder / "test",
+        is_typed=raw.is_typed,
+    )
 
     ids = [find_column(name, cells.column_names) for name in options.id_columns]
     solution = cells[count:].select(list(dict.fromkeys([*ids, *labels, *keys])))

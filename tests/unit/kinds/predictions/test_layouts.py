@@ -65,17 +65,19 @@ async def test_table_is_split_repeatably_with_all_columns_and_without_its_order(
     assert sorted([*test["cabin"], *training["cabin"]]) == sorted(table["cabin"])
     assert await score(draft, test.merge(table)[["id", "y"]]) == 1
     assert abs(test.merge(table)["y"].autocorr()) < 0.2
+    assert not draft.warnings
     assert draft.artefacts.attachments == again.artefacts.attachments
 
 
 @pytest.mark.parametrize("option", ["group", "time"])
 def test_table_is_split_by_group_or_time_with_a_leaderboard(option):
-    draft = build_competition(make_table(2_500), replace(CLASS, dropped=["day"], **{option: "family"}))
-    test, training = read_files(draft.artefacts)
+    table = make_table(2_500)
+    draft = build_competition(table, replace(CLASS, dropped=["day", "family"], **{option: "family"}))
+    test, training = (one.merge(table) for one in read_files(draft.artefacts))
     assert not set(test["family"]) & set(training["family"])
     assert (test["family"].min() > training["family"].max()) == (option == "time")
     assert draft.leaderboard_labels
-    assert "day" not in training
+    assert list(map(list, read_files(draft.artefacts))) == [["id", "cabin"], ["id", "cabin", "y"]]
 
 
 def test_newest_format_is_used_only_for_a_small_test_set(tmp_path):
@@ -107,10 +109,18 @@ def test_dropped_text_suggests_predictions_and_causes_no_duplicates(copies):
     assert ("duplicates" in told) == (copies == 2)
 
 
-def test_booleans_with_gaps_are_numbers_and_the_baseline_raises_no_warning(tmp_path):
-    table = make_table(300).assign(asleep=np.resize(["True", "FALSE", "", "NA"], 300), deck=np.resize([*"AB", ""], 300))
+def test_booleans_with_gaps_are_numbers(tmp_path):
+    table = make_table(300).assign(asleep=np.resize(["True", "FALSE", "", "NA"], 300))
     table.to_csv(path := tmp_path / "table.csv", index=False)
-    with warnings.catch_warnings(action="error", category=UserWarning):
-        artefacts = build_competition(path, MODELS).artefacts
+    artefacts = build_competition(path, MODELS).artefacts
     rows = pd.read_parquet(io.BytesIO(write_table(artefacts.data, artefacts.preprocessing)["train.parquet"]))
     assert set(rows["asleep"].fillna(-1)) == {-1, 0, 1}
+
+
+def test_baseline_raises_no_warning_about_a_pipeline():
+    x = np.random.default_rng(0).random(600)
+    table = pd.DataFrame(
+        {"x": np.where(np.arange(600) % 20, x, np.nan), "y": 5.0 * (x > 0.9) * (np.arange(600) % 20 > 0)}
+    )
+    with warnings.catch_warnings(action="error", category=UserWarning):
+        build_competition(table, replace(MODELS, baseline="best", metric="log-loss"))

@@ -3,10 +3,10 @@
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from math import prod
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
@@ -31,6 +31,10 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing, SentencePreprocessing
 
+if TYPE_CHECKING:
+    from zarathustra.converters.edits.fitted_table import FittedTable
+
+OVERRIDE: Final = "To go on all the same, pass --force, or `force=True` in Python"
 CHOICE_ROWS: Final = 2048
 SMALLER: Final = "Use fewer or shallower trees (n_estimators, max_depth, num_leaves), or fewer and narrower layers"
 
@@ -56,6 +60,8 @@ class _Project:
     rows: list[Array]
     targets: Array | None
     wanted: Wanted
+    fitted_on: "FittedTable | None"
+    force: bool
     readings: dict[type, Reading] = field(default_factory=dict)
 
 
@@ -67,6 +73,8 @@ def import_model(
     preprocessing: Preprocessing | None = None,
     outputs: Wanted = None,
     targets: Array | None = None,
+    fitted_on: Any = None,
+    force: bool = False,
 ) -> bytes:
     """Convert a fitted model, or its file given as a path or bytes, to a project's model file, and verify the result.
 
@@ -79,19 +87,24 @@ def import_model(
     preprocessing or the model decides. For sentences, a model that takes an attention mask gets one. For photos, the
     model gets its usual scaling of the pixels, or one that fits the `targets` clearly better.
 
+    `fitted_on` is the table that was passed to `fit`, and needs all of the project's `rows`. If its columns were
+    edited, the model is refused, or with `force` there is a warning.
+
     Raises Invalid if the model is unsupported, does not fit the project, or predicts differently after the conversion.
     Warns if it has to guess how the model saw the data.
     """
     members, weights = list_members(model)
     loaded = list(map(load_model, members))
-    if any(isinstance(one, bytes) for one in loaded):
+    is_converted = any(isinstance(one, bytes) for one in loaded)
+    table = _load_fitted_table(fitted_on, bool(_get_columns(preprocessing)) and rows is not None and not is_converted)
+    if is_converted:
         require(len(loaded) == 1, "a file that is already converted cannot be averaged: pass the original model")
         _read_model_within_limits(architecture, loaded[0])
         return bytes(loaded[0])
     target = getattr(preprocessing, "target", None)
     wanted = outputs or (target and ("logits" if target.classes else "values"))
     project, notes = (
-        _Project(architecture, preprocessing, _select_rows(rows, architecture), targets, wanted),
+        _Project(architecture, preprocessing, _select_rows(rows, architecture), targets, wanted, table, force),
         list[str](),
     )
     with _silence_warnings():
@@ -107,6 +120,19 @@ def import_model(
     return content
 
 
+def _load_fitted_table(source: Any, is_comparable: bool) -> "FittedTable | None":
+    if source is None:
+        return None
+    if not is_comparable:
+        raise Invalid(
+            Reason.BAD_SETTING, "`fitted_on` is for a model of a table that is not converted yet: leave it out"
+        )
+    from zarathustra.converters.edits.fitted_table import FittedTable  # pyarrow is slow to import
+
+    with _silence_warnings():
+        return FittedTable(source)
+
+
 def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tuple[list[Adapted], bytes]:
     """Return one model's outputs and its file, both without a tuned threshold. Add any warnings to `notes`."""
     architecture, real = project.architecture, project.rows
@@ -118,6 +144,7 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     else:
         with _translate_attribute_errors(model):
             predictions, original = _convert_tabular(model, project)
+    notes += _compare_tables(project, original.columns, is_onnx=isinstance(model, OnnxFile))
     labels = getattr(getattr(project.preprocessing, "target", None), "classes", ())
     has_names, choose = bool(original.columns and original.columns.names), partial(_choose_classes, project, notes)
     pairs = zip(predictions, architecture.output_shapes, strict=True)
@@ -126,6 +153,16 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     verify(*_read_model_within_limits(architecture, content), original, adapted, real)
     notes += original.columns.list_warnings() if original.columns else ()
     return adapted, content
+
+
+def _compare_tables(project: _Project, columns: Columns | None, *, is_onnx: bool = False) -> list[str]:
+    """Raise Invalid(BAD_DATA) if the model was fitted on an edited table. With `force`, return that as a warning."""
+    if project.fitted_on is None or columns is None:
+        return []
+    problem = project.fitted_on.describe_edits(columns, by_name=is_onnx or bool(columns.names))
+    if problem and not project.force:
+        raise Invalid(Reason.BAD_DATA, f"{problem}. {OVERRIDE}")
+    return [problem] if problem else []
 
 
 def _average(members: Sequence[Adapted], weights: Array, wanted: Wanted) -> Adapted:
@@ -225,7 +262,13 @@ def _convert_tabular(model: Any, project: _Project) -> tuple[list[Prediction], O
     prediction, columns = _convert_on_fitted_columns(model, described, declare)
     read = columns.evidence.infer_precision(read_as_float32 if columns.is_traced else read_as_float64)
     project.readings[type(model)] = read
-    if (codes := columns.infer_codes()) or read is not columns.read:
+    try:
+        codes = columns.infer_codes()
+    except Invalid:
+        if problems := _compare_tables(replace(project, force=True), columns):  # the table shows the unknown encoding
+            raise Invalid(Reason.BAD_DATA, problems[0]) from None
+        raise
+    if codes or read is not columns.read:
         columns = declare(columns.names, read=read, codes=codes)
         prediction = converter.convert(model, columns.frame, columns)
 

@@ -20,20 +20,22 @@ from zarathustra.sdk.submissions.retrying import Notice
 class ModelFile:
     path: Path
     force: bool
+    fitted_on: Path | None = None
 
 
 def model_argument(command: F) -> F:
-    """Add the argument ENTRY and the option --force. The command receives both as `parameters`, a `ModelFile`."""
+    """Add the argument ENTRY and its options. The command receives them as `parameters`, a `ModelFile`."""
 
     @click.argument("parameters", metavar="ENTRY", type=FILE)
+    @click.option("--fitted-on", type=FILE, help="The table that you passed to `fit`, to check it for edited columns.")
     @click.option(
         "--force",
         is_flag=True,
         help="Go on even if the training rows show that the entry is no better than a constant, or was misread.",
     )
     @wraps(command)
-    def with_model(*args: Any, parameters: Path, force: bool, **options: Any) -> Any:
-        return command(*args, parameters=ModelFile(parameters, force), **options)
+    def with_model(*args: Any, parameters: Path, fitted_on: Path | None, force: bool, **options: Any) -> Any:
+        return command(*args, parameters=ModelFile(parameters, force, fitted_on), **options)
 
     return cast(F, with_model)
 
@@ -41,11 +43,15 @@ def model_argument(command: F) -> F:
 async def prepare_model(reader: Reader, project_id: int, file: ModelFile, steps: Steps) -> CheckedModel:
     """Convert a model and print its scores. Raises Invalid if it fails the label check, unless --force was given."""
     with warnings.catch_warnings(record=True) as caught:
-        model = await convert_and_check(reader, ProjectId(project_id), file.path, force=file.force)
+        model = await convert_and_check(
+            reader, ProjectId(project_id), file.path, fitted_on=file.fitted_on, force=file.force
+        )
     for one in caught:
         print_notice(steps, Notice("warning", str(one.message), is_warning=True))
     if (check := model.check) is None:
         return model
+    if check.suspicion:
+        print_notice(steps, Notice("warning", check.suspicion, is_warning=True))
     if not file.force:
         check.require()
     scores = {"model": check.score, "baseline": check.baseline_score, "constant": check.constant_score}

@@ -14,6 +14,7 @@ from zarathustra.converters.graph.builder import Array
 
 PANDAS_MISSING: Final = -1
 MIN_NODES: Final = 20  # so many splits rarely all agree by chance
+MAX_IDLE_SHARE: Final = 0.1  # of a column's splits; rows from another source explain a few
 
 
 @dataclass
@@ -21,11 +22,22 @@ class Clues:
     """What a model's trees reveal about its training data, by the index of the project's column.
 
     `cuts` are thresholds, in the unit of the model's input. `saw_gaps` tells whether the column had NaN in training,
-    and has no entry if that is unknown.
+    and has no entry if that is unknown. `splits` has the thresholds on a numeric column, and whether NaN goes right.
     """
 
     cuts: dict[int, list[Array]] = field(default_factory=lambda: defaultdict(list))
     saw_gaps: dict[int, bool] = field(default_factory=dict)
+    splits: dict[int, list[tuple[Array, Array]]] = field(default_factory=lambda: defaultdict(list))
+
+    def has_idle_splits(self, index: int, values: Array) -> bool:
+        """Return whether many splits send all of a column's values the same way. No tree learns such a split."""
+        known = values[~np.isnan(values)]
+        if index not in self.splits or not len(known):
+            return False
+        thresholds, missing_right = map(np.concatenate, zip(*self.splits[index], strict=True))
+        is_below, is_above = thresholds < known.min(), thresholds >= known.max()
+        is_idle = np.where(missing_right, is_below, is_above) if len(known) < len(values) else is_below | is_above
+        return bool(is_idle.mean() > MAX_IDLE_SHARE)
 
     def note_gaps(self, index: int, saw_gaps: bool) -> None:
         self.saw_gaps[index] = saw_gaps or self.saw_gaps.get(index, False)

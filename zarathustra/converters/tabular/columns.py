@@ -20,6 +20,9 @@ from zarathustra.formats.preprocessing import RawColumn, join_dates, locate_date
 MIN_GAP_SHARE: Final = 0.01  # a model that was fitted on some of the rows may not have met rarer gaps
 BATCH_ROWS: Final = 16_384
 USE_A_PIPELINE: Final = "put that step into a scikit-learn Pipeline, for example as a FunctionTransformer"
+CHECK_EDITS: Final = (
+    f"If you edited a column before `fit`, {USE_A_PIPELINE}. To check, pass the table of `fit` as `fitted_on`"
+)
 
 
 class Columns:
@@ -75,7 +78,7 @@ class Columns:
         if not labels:
             return Feature(self.x, index, is_date=bool(self.names) and index in self.dates)
         # pandas reads categories such as "3" and "True" as numbers. An array holds the project's codes.
-        codes, numbers = np.arange(len(labels), dtype=np.float32), _to_numbers(labels)
+        codes, numbers = np.arange(len(labels), dtype=np.float32), parse_labels(labels)
         self.probes[index].append(codes)
         default = np.append(numbers if self.names and not np.isnan(numbers).any() else codes, np.nan)
         values = self._codes.get(index, default)
@@ -151,7 +154,7 @@ class Columns:
     def _map_numbers_to_categories(
         self, feature: Feature, known: list[Any], fills: list[Any], *, may_be_filled: bool
     ) -> Feature:
-        numbers, other = _to_numbers(known), "other" if any(isinstance(one, str) for one in known) else -1e30
+        numbers, other = parse_labels(known), "other" if any(isinstance(one, str) for one in known) else -1e30
         missing = np.nan if fills else _find_missing_label(known, ())
         if may_be_filled and _is_missing(missing) and self.is_input(feature) and self.has_gaps(feature.index):
             is_real = np.isin(numbers.astype(np.float32), self.rows[:, feature.index])
@@ -178,7 +181,7 @@ class Columns:
         codes = match_categories(labels, np.array([str(one) for one in known], object))
         own = [one for one in known if one != missing and one not in fills]
         if own and (codes < 0).all():
-            codes = find_codes(_to_numbers(known), feature.values[:-2].tolist())
+            codes = find_codes(parse_labels(known), feature.values[:-2].tolist())
         if own and (codes < 0).all():
             why = f"{self.describe(feature)} has the categories {format_first_values(labels)}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, but the model was fitted on {format_first_values(known)}")
@@ -242,6 +245,8 @@ class Columns:
         filled = [self.described[index].label for index in numeric if self._has_unseen_gaps(index)]
         why = f"the project has missing values in {format_first_values(filled)}, but the model was fitted without any"
         found = [f"{why}. If you filled them before `fit`, {USE_A_PIPELINE}"] if filled else []
+        if idle := [self.described[at].label for at in numeric if self.clues.has_idle_splits(at, self.rows[:, at])]:
+            found.append(f"the trees split {format_first_values(idle)} outside the project's values. {CHECK_EDITS}")
         return list(dict.fromkeys([*self.warnings, *found]))
 
     def build_table(self, rows: Array, read: Reading) -> Any:
@@ -331,7 +336,7 @@ def _decode_column(feature: Feature, x: Array, read: Reading) -> Array:
     return read(x) if np.array_equal(numbers, read(x), equal_nan=True) else numbers
 
 
-def _to_numbers(labels: Sequence[Any]) -> Array:
+def parse_labels(labels: Sequence[Any]) -> Array:
     """Parse each label as a number, or NaN if it is not one."""
     numbers = np.full(len(labels), np.nan)
     for position, label in enumerate(labels):

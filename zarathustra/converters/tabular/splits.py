@@ -158,6 +158,8 @@ class _Splits:
             self.missing_right[at] = filled > thresholds
         if missing:
             self._treat_flagged_as_missing(feature, at, defaults, self._flag_equal_values(feature, missing, read))
+        elif self._columns.is_input(feature):
+            self._columns.clues.splits[feature.index].append((self.threshold[at], self.missing_right[at]))
 
     def _flag_equal_values(self, feature: Feature, numbers: Collection[float], read: Reading) -> Value:
         """Return a symbolic flag: the huge constant FAR where the feature equals one of `numbers`, and else 0."""

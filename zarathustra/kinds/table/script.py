@@ -63,7 +63,8 @@ print(f"on {len(rows) - cut:,} validation rows: {project.score(model, slice(cut,
 """
 BOOSTER_SAVING: Final = """
 model = lightgbm.train(PARAMETERS, lightgbm.Dataset(rows, target{weight}), model.best_iteration)
-print(f"the model has {{model.num_trees():,}} trees, and is in {{project.save(model)}}")
+path = project.save(model, fitted_on=rows)  # checks that the model will get the values that it was fitted on
+print(f"the model has {{model.num_trees():,}} trees, and is in {{path}}")
 """
 PIPELINE: Final = '''
 def fit(count):
@@ -76,7 +77,8 @@ def fit(count):
 print(f"on {{len(rows) - cut:,}} validation rows: {{project.score(fit(cut), slice(cut, None))}}")
 '''
 PIPELINE_SAVING: Final = """
-print(f"the model has {model.best_iteration:,} rounds of trees, and is in {project.save(fit(len(rows)))}")
+path = project.save(fit(len(rows)), fitted_on=rows)  # checks that the model will get the values that it was fitted on
+print(f"the model has {model.best_iteration:,} rounds of trees, and is in {path}")
 """
 SAVING: Final = "Train on all rows. `save` also takes scikit-learn, XGBoost, CatBoost, torch and ONNX models."
 

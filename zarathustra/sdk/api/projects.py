@@ -129,29 +129,32 @@ class ProjectHandle:
         """
         return self.network.read(lambda reader: convert_model(reader, self.project_id, model))[0]
 
-    def _convert_and_check(self, model: Any, *, force: bool) -> bytes:
-        checked = self.network.read(lambda reader: convert_and_check(reader, self.project_id, model, force=force))
+    def _convert_and_check(self, model: Any, fitted_on: Any, *, force: bool) -> bytes:
+        checked = self.network.read(
+            lambda reader: convert_and_check(reader, self.project_id, model, fitted_on=fitted_on, force=force)
+        )
         if checked.check is not None:
             checked.check.report(force=force)
         return checked.content
 
-    def dry_run(self, model: Any, *, force: bool = False) -> Trial:
+    def dry_run(self, model: Any, *, fitted_on: Any = None, force: bool = False) -> Trial:
         """Score a model against the champion on this machine, with the operators' code. It costs nothing.
 
         Until a competition's test set is released, this can only use the training rows. After that, the result's
-        `late_place` is the place that the model would have had. `force` is as in `submit`.
+        `late_place` is the place that the model would have had. `fitted_on` and `force` are as in `submit`.
 
         Raises:
             Invalid: The model is unsupported or does not fit the project.
             Retry: The project needs the sandbox, and this machine has none.
         """
-        content = self._convert_and_check(model, force=force)
+        content = self._convert_and_check(model, fitted_on, force=force)
         return self.network.read(lambda reader: try_and_place(reader, self.project_id, content))
 
     def submit(  # noqa: PLR0913  (one keyword for each option of the command)
         self,
         model: Any,
         *,
+        fitted_on: Any = None,
         wait: bool = False,
         max_extensions: int | None = None,
         force: bool = False,
@@ -175,10 +178,12 @@ class ProjectHandle:
 
         Args:
             model: The model to enter.
+            fitted_on: The table that you passed to `fit`, as a DataFrame, an array or a path. If you edited its
+                columns, the error names them, because the model would be scored on unedited ones.
             wait: Also wait for the final outcome.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
-                better than a constant or was misread.
+                better than a constant or was misread, or if `fitted_on` was edited.
             free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
             private: Keep this model's scores off the leaderboards.
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
@@ -197,7 +202,7 @@ class ProjectHandle:
         trusting, wallet = (None if one is None else parse_recipient(one) for one in (leave_with_relayer, pay_to))
         options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join, note=note)
         options = options.encrypt_for(wallet)
-        content = self._convert_and_check(model, force=force)
+        content = self._convert_and_check(model, fitted_on, force=force)
         may_create = not self.network.has_key and free is not False
         if may_create and self.network.read(lambda reader: offers_free_entry(reader, self.project_id)):
             self.network.create_key()
@@ -217,18 +222,18 @@ class ProjectHandle:
 
         return self.network.act(submit_model)
 
-    def commit(self, model: Any, *, force: bool = False) -> SubmissionHandle:
+    def commit(self, model: Any, *, fitted_on: Any = None, force: bool = False) -> SubmissionHandle:
         """Pay the bond and queue a model in a continuous project, and return at once without revealing it.
 
         **You must reveal the model when its turn comes, or you lose the bond.** Call `reveal` or `wait` on the result,
         or run `zarathustra submission resume`. Committing the same model again before that pays nothing.
-        `force` is as in `submit`.
+        `fitted_on` and `force` are as in `submit`.
 
         Raises:
             Invalid: The model is rejected, submissions are closed, or your balance is too low; or the project is a
                 competition, where `submit` does not block before the test set is released.
         """
-        content = self._convert_and_check(model, force=force)
+        content = self._convert_and_check(model, fitted_on, force=force)
 
         async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
             if await is_in_competition(client.reader, self.project_id):

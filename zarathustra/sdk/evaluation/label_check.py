@@ -5,6 +5,7 @@ The labels can. Such a model is no better than a constant, or much better if its
 """
 
 import sys
+import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -12,6 +13,7 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.converters.conversion import OVERRIDE
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
 from zarathustra.converters.tabular.codes import PANDAS_MISSING
@@ -28,6 +30,7 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import Preprocessing, RawPreprocessing, list_targets
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_rows
+from zarathustra.sdk.evaluation.edited_inputs import MAX_ROWS, Probe, describe_suspicion
 from zarathustra.sdk.projects.definition import Artefacts
 
 ROWS: Final = (1_024, 50_000)  # a model that is expensive to run is scored on fewer rows
@@ -35,8 +38,11 @@ MAX_WORK: Final = 10**11  # a few seconds
 QUANTILES: Final = (0, 0.01, 0.03, *np.arange(1, 10) / 10)  # the best constant for MAPE can be among the smallest
 MIN_SHARE: Final = 0.05  # of the distance to a perfect score, which another reading must close beyond chance
 TRANSFORMED_SHARE: Final = 0.5  # a mere stretch of an underfitted model's values closes less
-OVERRIDE: Final = "To go on all the same, pass --force, or `force=True` in Python"
 UNDO: Final = "Fit it inside a TransformedTargetRegressor, which turns its predictions back"
+USELESS: Final = (
+    "the model is no better than a constant, even on the training rows. If you changed columns before `fit`, "
+    f"{USE_A_PIPELINE}. A changed target needs a TransformedTargetRegressor"
+)
 INVERSES: Final[Mapping[str, Callable[[Array], Array]]] = {
     "log1p": np.expm1,
     "the logarithm": np.exp,
@@ -49,7 +55,8 @@ INVERSES: Final[Mapping[str, Callable[[Array], Array]]] = {
 class LabelCheck:
     """The scores of a model, the model to beat and the best constant on the same training rows.
 
-    `problem` says why the model is probably not what its author meant, and is empty if it passes.
+    `problem` says why the model is probably not what its author meant, and is empty if it passes. A `suspicion`
+    is less certain, so it is only a warning.
     """
 
     measure: Measure
@@ -58,6 +65,7 @@ class LabelCheck:
     baseline_score: Micro | None
     constant_score: Micro
     problem: str
+    suspicion: str = ""
 
     def describe(self) -> str:
         """Return the scores in one line, in the metric's unit."""
@@ -70,6 +78,8 @@ class LabelCheck:
 
     def report(self, *, force: bool) -> None:
         """Print the scores on standard error. Raises Invalid(BAD_SCORE) for a problem, unless `force` is set."""
+        if self.suspicion:
+            warnings.warn(self.suspicion, stacklevel=3)
         if not force:
             self.require()
         sys.stderr.write(f"{self.describe()}\n" + (f"warning: {escape(self.problem)}\n" if self.problem else ""))
@@ -127,7 +137,8 @@ def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
     """
     if (rows := _load_rows(artefacts)) is None:
         return None
-    count = int(np.clip(MAX_WORK // max(measure_usage(rows.architecture, model).work, 1), *ROWS))
+    work = measure_usage(rows.architecture, model).work
+    count = int(np.clip(MAX_WORK // max(work, 1), *ROWS))
     if count < len(rows.targets):
         rows = rows.select(np.sort(np.random.default_rng(0).permutation(len(rows.targets))[:count]))
     outputs, baseline = rows.predict(model), None
@@ -142,7 +153,27 @@ def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
     with np.errstate(all="ignore"):
         readings = list(_list_readings(rows, model, outputs, preprocessing))
     problem = _find_problem(rows, measure, readings, score, constant if is_useless else None)
-    return LabelCheck(measure, len(outputs), score, baseline, constant, problem)
+    suspicion = _suspect_edits(rows, model, preprocessing, work) if problem in ("", USELESS) else ""
+    return LabelCheck(measure, len(outputs), score, baseline, constant, problem, suspicion)
+
+
+def _suspect_edits(rows: LabelledRows, model: bytes, table: Preprocessing | None, work: int) -> str:
+    name, (shape,) = rows.architecture.inputs[0].id, rows.architecture.output_shapes
+    if not isinstance(table, RawPreprocessing) or rows.samples[name].shape[1:] != (len(table.columns),):
+        return ""
+    goal, graph = rows.evaluator.goals[0], build_graph(*read_model(rows.architecture, model))
+    has_classes = not goal.definition.is_regression
+    if (has_classes and goal.target_count > 1) or work * len(rows.targets) > MAX_WORK:
+        return ""
+    rows = rows.select(np.random.default_rng(0).permutation(len(rows.targets))[:MAX_ROWS])
+    targets = _list_classes(rows.targets)[:, None] == np.arange(max(shape[-1], 2)) if has_classes else rows.targets
+
+    def run(x: Array) -> Array:
+        (outputs,) = graph.run({**rows.samples, name: x}).values()
+        return outputs
+
+    with np.errstate(all="ignore"):
+        return describe_suspicion(Probe(run, rows.samples[name], targets, has_classes), table.columns, work=work)
 
 
 def _load_rows(artefacts: Artefacts) -> LabelledRows | None:
@@ -170,12 +201,7 @@ def _find_problem(
     if better := [pair for pair, least in zip(scored, needed, strict=True) if pair[0] > least]:
         found, cause = max(better, key=lambda pair: pair[0])
         return f"the model would reach {measure.format_score(found)} if {cause}"
-    if constant is None:
-        return ""
-    advice = (
-        f"If you changed columns before `fit`, {USE_A_PIPELINE}. A changed target needs a TransformedTargetRegressor"
-    )
-    return f"the model is no better than a constant, even on the training rows. {advice}"
+    return "" if constant is None else USELESS
 
 
 def _list_constants(rows: LabelledRows, shape: tuple[int, ...]) -> Iterator[Array]:

@@ -55,7 +55,9 @@ async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tu
     return await _convert(reader, project_id, model, await fetch_architecture(reader, project_id), None)
 
 
-async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *, force: bool = False) -> CheckedModel:
+async def convert_and_check(
+    reader: Reader, project_id: ProjectId, model: Any, *, fitted_on: Any = None, force: bool = False
+) -> CheckedModel:
     """Convert a model as `convert_model` does, and score it on the training rows. The caller acts on the check.
 
     With `force`, a file that is already converted goes on without the check if the rows cannot be downloaded.
@@ -64,6 +66,11 @@ async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *
     if isinstance(architecture, OpenArchitecture):
         with suppress(Retry) if force else nullcontext():
             artefacts = await _fetch_artefacts(reader, project_id)
+    if fitted_on is not None:
+        if not isinstance(architecture, OpenArchitecture) or (artefacts and artefacts.spec.prediction_files):
+            raise Invalid(Reason.BAD_SETTING, "this project takes no fitted models, so leave out `fitted_on`")
+        if artefacts:
+            model = await asyncio.to_thread(_import_for_project, artefacts, architecture, model, fitted_on, force=force)
     content, usage = await _convert(reader, project_id, model, architecture, artefacts)
     if artefacts is None or not artefacts.data or artefacts.spec.prediction_files:
         return CheckedModel(content, usage, None)
@@ -133,7 +140,9 @@ async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts:
     return await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
 
 
-def _import_for_project(artefacts: Artefacts, architecture: OpenArchitecture, model: Any) -> bytes:
+def _import_for_project(
+    artefacts: Artefacts, architecture: OpenArchitecture, model: Any, fitted_on: Any = None, *, force: bool = False
+) -> bytes:
     from zarathustra.converters import import_model
 
     rows: Any = None
@@ -147,4 +156,13 @@ def _import_for_project(artefacts: Artefacts, architecture: OpenArchitecture, mo
         if artefacts.preprocessing and artefacts.data:  # only then do classes have names
             targets = rows.get(TARGET)
     preprocessing = artefacts.spec.preprocessing
-    return import_model(model, architecture, rows=rows, preprocessing=preprocessing, outputs=outputs, targets=targets)
+    return import_model(
+        model,
+        architecture,
+        rows=rows,
+        preprocessing=preprocessing,
+        outputs=outputs,
+        targets=targets,
+        fitted_on=fitted_on,
+        force=force,
+    )

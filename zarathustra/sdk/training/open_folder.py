@@ -37,7 +37,7 @@ class OpenFolder:
     Example:
         project = zarathustra.OpenFolder("entry")
         print(project.score(model, slice(-500, None)))  # on the last 500 training rows
-        project.save(model)
+        project.save(model, fitted_on=rows)
     """
 
     def __init__(self, folder: str | PathLike[str]) -> None:
@@ -60,19 +60,21 @@ class OpenFolder:
         chosen = self._rows.select(rows)
         return self._measure.format_score(chosen.score(chosen.predict(self._convert_model(model))))
 
-    def save(self, model: Any, name: str = MODEL, *, force: bool = False) -> Path:
+    def save(self, model: Any, name: str = MODEL, *, fitted_on: Any = None, force: bool = False) -> Path:
         """Convert a model, print its score on the training rows, write the file to submit, and return its path.
 
         Args:
             model: The model to convert.
             name: The name of the file in the project's folder.
+            fitted_on: The table that you passed to `fit`, as a DataFrame, an array or a path. If you edited its
+                columns, the error names them, because the model would be scored on unedited ones.
             force: Save the model even if it is no better than a constant, or was probably misread.
 
         Raises:
             Invalid: The model is unsupported, exceeds the project's limits, predicts differently after the conversion,
-                or fails the check against the labels.
+                or fails the check against the labels or `fitted_on`.
         """
-        content = self._convert_model(model)
+        content = self._convert_model(model, fitted_on, force=force)
         if check := check_labels(self._artefacts, content):
             check.report(force=force)
         return write_file(self._folder / name, content)
@@ -87,7 +89,7 @@ class OpenFolder:
         rounds = list(map(evaluator.open_task(self._architecture.inputs, SEED, MIN_ROUNDS), range(MIN_ROUNDS)))
         return {name: np.concatenate([samples[name] for samples in rounds]) for name in rounds[0]}
 
-    def _convert_model(self, model: Any) -> bytes:
+    def _convert_model(self, model: Any, fitted_on: Any = None, *, force: bool = False) -> bytes:
         return import_model(
             model,
             self._architecture,
@@ -95,4 +97,6 @@ class OpenFolder:
             preprocessing=self._preprocessing,
             outputs="values" if self._goal.definition.is_regression else "logits",
             targets=self.targets,
+            fitted_on=fitted_on,
+            force=force,
         )

@@ -1,0 +1,79 @@
+"""Matches a table's rows to the project's, although they may be shuffled, filtered, repeated, added to or edited.
+
+Both tables are float64 matrices with the same columns.
+"""
+
+from collections.abc import Iterable
+from typing import Final
+
+import numpy as np
+
+from zarathustra.converters.graph.builder import Array
+
+SEARCHED_ROWS: Final = 64  # each is compared with all of the project's rows
+
+
+def find_edited_columns(given: Array, own: Array, positions: Array) -> list[int]:
+    """Return the columns in which the `given` rows differ from the project's `own`.
+
+    `positions` is a guess at each given row's position among the project's, such as a DataFrame's index.
+    """
+    given, own, every = _to_bits(given), _to_bits(own), range(own.shape[1])
+    keys, own_keys = _hash_rows(given, every), _hash_rows(own, every)
+    if _is_sample(keys, own_keys):
+        return []
+    positions, firsts = np.unique(positions, return_index=True)  # further copies of a row may be augmented
+    is_equal, varies = (given[firsts] == own[positions]).all(axis=0), (given[firsts] != given[0]).any(axis=0)
+    if is_equal[varies].any() and is_equal[varies].mean() >= 0.5:  # the guess is right
+        return list(map(int, np.flatnonzero(~is_equal)))
+    unknown = given[np.random.default_rng(0).permutation(np.flatnonzero(~np.isin(keys, own_keys)))[:SEARCHED_ROWS]]
+    weights = np.log([len(np.unique(column)) for column in own.T], dtype=np.float32)  # few values agree by chance
+    nearest = [((own == row) @ weights).argmax() for row in unknown]
+    if not nearest or np.isin(own_keys[nearest], keys).mean() > 0.5:  # an edit replaces rows, but these were added
+        return []
+    return _list_unmatched(given, own, np.argsort((unknown != own[nearest]).sum(axis=0), kind="stable").tolist())
+
+
+def _list_unmatched(given: Array, own: Array, order: Iterable[int]) -> list[int]:
+    """Join the tables on one more column at a time, and return the columns that would leave a row without a match."""
+    keys, own_keys, unmatched = _hash_rows(given, ()), _hash_rows(own, ()), []
+    for column in order:
+        extended = _mix(keys, given[:, column]), _mix(own_keys, own[:, column])
+        if np.isin(*extended).all():
+            keys, own_keys = extended
+        else:
+            unmatched.append(column)
+    return sorted(unmatched)
+
+
+def pair_rows(given: Array, own: Array, columns: list[int]) -> tuple[Array, Array]:
+    """Return the positions, in each table, of the rows that these columns identify."""
+    keys, firsts, counts = np.unique(_hash_rows(_to_bits(own), columns), return_index=True, return_counts=True)
+    _, rows, found = np.intersect1d(_hash_rows(_to_bits(given), columns), keys[counts == 1], return_indices=True)
+    return rows, firsts[counts == 1][found]
+
+
+def _is_sample(keys: Array, own_keys: Array) -> bool:
+    """Return whether no row occurs more often than in the project. With few values, any combination occurs there."""
+    distinct, counts = np.unique(keys, return_counts=True)
+    ordered = np.sort(own_keys)
+    return bool((counts <= np.searchsorted(ordered, distinct, "right") - np.searchsorted(ordered, distinct)).all())
+
+
+def _to_bits(table: Array) -> Array:
+    """Return integers that are equal wherever the numbers are equal or both missing."""
+    return np.where(np.isnan(table), np.nan, table + 0.0).view(np.uint64)
+
+
+def _hash_rows(bits: Array, columns: Iterable[int]) -> Array:
+    keys: Array = np.zeros(len(bits), np.uint64)
+    for column in columns:
+        keys = _mix(keys, bits[:, column])
+    return keys
+
+
+def _mix(keys: Array, bits: Array) -> Array:
+    keys = keys ^ bits
+    for _ in range(2):
+        keys = (keys ^ (keys >> np.uint64(32))) * np.uint64(0x9E3779B97F4A7C15)
+    return keys

@@ -29,6 +29,7 @@ __all__ = [
     "is_parquet",
     "load_cells",
     "load_fitted_rows",
+    "load_fitted_table",
     "load_rows",
     "parse_content",
     "parse_fitted_rows",
@@ -89,7 +90,8 @@ def _parse_rows(
         default=decimal if raw.decimal in (None, decimal) else None,
         orders={names[name]: order for name, order in dates.items() if name in names},
     )
-    return replace(table, columns={name: table.columns[found] for name, found in names.items()})
+    ambiguous = {name: table.ambiguous[found] for name, found in names.items() if found in table.ambiguous}
+    return replace(table, columns={name: table.columns[found] for name, found in names.items()}, ambiguous=ambiguous)
 
 
 def load_fitted_rows(
@@ -101,6 +103,12 @@ def load_fitted_rows(
     """
     with _translate_read_errors(source):
         return dict(parse_fitted_rows(partial(_read, source), fitted, others, decimal=decimal).columns)
+
+
+def load_fitted_table(source: Any, fitted: Tabular) -> Table:
+    """Read a model's input columns as `load_fitted_rows` does, with the notation in which they were written."""
+    with _translate_read_errors(source):
+        return parse_fitted_rows(partial(_read, source), fitted)
 
 
 def parse_fitted_rows(

@@ -36,8 +36,8 @@ from zarathustra.starter_kit.scripts import Script
 
 if TYPE_CHECKING:
     from zarathustra.datasets.features import EncodingOptions
+    from zarathustra.datasets.tables.table import Ambiguity, Table
     from zarathustra.datasets.tables.table import Kind as ColumnType
-    from zarathustra.datasets.tables.table import Table
     from zarathustra.drafting.baselines.problem import Candidates, Problem
     from zarathustra.drafting.baselines.validation import Progress
     from zarathustra.drafting.options import Options
@@ -59,12 +59,13 @@ class PublicData(NamedTuple):
 
 
 class Inputs(NamedTuple):
-    """Raw rows to predict. `Predictions` describes the last three fields."""
+    """Raw rows to predict. `Predictions` describes `files`, `unseen` and `warnings`."""
 
     columns: Columns
     files: Sequence[str]
     unseen: Mapping[str, int]
     warnings: Sequence[str]
+    ambiguous: Mapping[str, Ambiguity] = {}
 
 
 class Kind(Generic[P_co]):

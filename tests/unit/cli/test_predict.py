@@ -40,10 +40,10 @@ def run(folder: Path, *arguments: object) -> Result:
 
 
 def test_predict_prints_prices_for_raw_rows_and_names_the_model(houses: Path) -> None:
-    result = run(houses, "predict", houses / "project", houses / "new.csv")
+    result = run(houses, "predict", houses / "project", houses / "new.csv", "--keep", "area")
 
     table = pd.read_csv(io.StringIO(result.stdout))
-    assert list(table) == ["price"]
+    assert list(table) == ["area", "price"]
     np.testing.assert_allclose(table["price"][:2], [340_000, 250_000], rtol=0.02)
     assert len(table) == 3
     assert "the baseline" in result.stderr

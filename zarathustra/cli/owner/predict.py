@@ -31,9 +31,12 @@ force_option: Final = click.option("--force", is_flag=True, help="Overwrite the 
 @click.argument("project")
 @click.argument("data", type=click.Path(exists=True, path_type=Path))
 @click.option("--output", type=NEW_FILE, help="The CSV file to write. By default, standard output.")
+@click.option("--keep", multiple=True, metavar="COLUMN", help="Copy a column, such as an id. Can be repeated.")
 @force_option
 @optional_network_option
-def predict(network: Network | None, project: str, data: Path, output: Path | None, force: bool) -> None:
+def predict(
+    network: Network | None, project: str, data: Path, output: Path | None, keep: tuple[str, ...], force: bool
+) -> None:
     """Predict the target for each row of DATA with a project's champion.
 
     PROJECT is a project's id or a local project folder. DATA is a table, an image, a .txt file with a sentence on each
@@ -41,7 +44,7 @@ def predict(network: Network | None, project: str, data: Path, output: Path | No
     """
     # The rows are collected on disk, so that an error in the last one leaves no partial output.
     with _reserve_output_file(output, force) if output else nullcontext() as write, TemporaryFile() as collected:
-        rows, warnings = write_predictions(_open_model(network, project), data, collected)
+        rows, warnings = write_predictions(_open_model(network, project), data, collected, keep=keep)
         for warning in warnings:
             _print_to_stderr("warning", warning)
         collected.seek(0)

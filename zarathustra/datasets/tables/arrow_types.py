@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from pyarrow import types
 
 from zarathustra.datasets.tables.dates import DAY, EPOCH
-from zarathustra.datasets.tables.table import refuse
+from zarathustra.datasets.tables.table import Avoidable
 
 _PER_SECOND: Final = {"s": 1, "ms": 10**3, "us": 10**6, "ns": 10**9}
 _UNIX_DAYS: Final = (EPOCH - date(1970, 1, 1)).days
@@ -39,7 +39,7 @@ def build_column(name: str, values: Any) -> pa.Array:
 
 def _build_from_numpy(name: str, values: NDArray[Any]) -> pa.Array:
     if values.dtype.kind not in "biufmMSU" or 0 in values.shape[1:]:
-        raise refuse(f"the array {name!r} has the unsupported type {values.dtype}: leave it out with --drop")
+        raise Avoidable(f"the array {name!r} has the unsupported type {values.dtype}", ": leave it out with --drop")
     plain = f"{values.dtype.kind}8[us]" if values.dtype.kind in "mM" else values.dtype.newbyteorder("=")
     column = pa.array(values.astype(plain, copy=False).ravel())
     for size in reversed(values.shape[1:]):

@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.datasets.tables.dates import is_date, parse_clock, require_dates
-from zarathustra.datasets.tables.table import Cell, refuse
+from zarathustra.datasets.tables.table import Ambiguity, Avoidable, Cell, refuse
 
 # These mean "no value" among numbers and dates. In a text column only an empty cell does.
 MISSING: Final = frozenset(
@@ -19,6 +19,7 @@ MISSING: Final = frozenset(
 BOOLEANS: Final = {"true": "1", "false": "0"}  # a boolean column is read as these numbers
 POINT, COMMA = ".", ","
 MOST: Final = 0.8  # above this fraction of numbers or dates, a column's other values count as typos
+TYPICAL_OF: Final = 255  # cells, of which the median is shown
 _UNIT: Final = r"(?:US|[ACR])?\$|[€£¥₹₩₽￥]|USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD"
 _FRAME: Final = re.compile(rf"([-+]?)(?:({_UNIT}) ?)?(.*?)(?: ?({_UNIT}|%))?", re.DOTALL)
 _BRACKETS: Final = re.compile(rf"((?:{_UNIT})? ?)\((.+)\)")  # accountants' minus sign
@@ -59,11 +60,11 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
             ambiguous = ambiguous or (line, text)
     if len(found) > 1:
         lines = " and ".join(f"line {line}: {text!r}" for line, text in found.values())
-        raise refuse(f"numbers are written in two ways, {lines}: use one decimal mark, or --drop a column")
+        raise Avoidable(f"numbers are written in two ways, {lines}: use one decimal mark", ", or --drop a column")
     if found or ambiguous is None or default is not None:
         return next(iter(found), default or POINT)
     line, text = ambiguous
-    raise refuse(f"line {line}: {text!r} has two meanings: add --decimal . or --decimal ,")
+    raise Avoidable(f"line {line}: {text!r} has two meanings", ": add --decimal . or --decimal ,")
 
 
 def parse_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.float64] | None:
@@ -105,6 +106,21 @@ def find_unit(cells: Iterable[Cell], mark: str) -> str:
     """Return the unit of the first number that has one and is not zero, or an empty string."""
     numbers = filter(None, (_parse_number(text, mark) for _, text in cells))
     return next((unit for value, unit in numbers if value and unit), "")
+
+
+def find_ambiguity(cells: Sequence[Cell], mark: str, unit: str) -> Ambiguity | None:
+    """Return a typical cell if a column has percentages, or if none of its own cells settles the decimal mark."""
+    sign = "%" if unit == "%" else "[.,][0-9]"
+    texts = [text for _, text in cells if re.search(sign, text)]
+    if unit != "%" and any(len(_list_decimal_marks(text)) < 2 for text in texts):
+        return None
+    parsed = ((_parse_number(text, mark), text) for text in texts[:: 1 + len(texts) // TYPICAL_OF])
+    if not (numbers := sorted((abs(one[0]), one[0], text) for one, text in parsed if one and one[0])):
+        return None
+    _, value, text = numbers[len(numbers) // 2]
+    if unit == "%":
+        return Ambiguity(text, value, value / 100, is_plain=False)
+    return Ambiguity(text, value, value * 1000 if mark in text else value / 1000, is_plain=mark in text)
 
 
 def _parse_number(text: str, mark: str) -> tuple[float, str] | None:

@@ -23,6 +23,7 @@ from zarathustra.datasets.tables.cells import (
     MISSING,
     MOST,
     POINT,
+    find_ambiguity,
     find_decimal_mark,
     find_unit,
     is_missing,
@@ -141,7 +142,7 @@ def parse_columns(
     notes: Notes = {}
     pending = {name: _convert_raw_column(raw, name, kinds.get(name), notes) for name in raw.cells.column_names}
     numbers = [one for one in pending.values() if isinstance(one, _TextColumn) and one.kind == "number"]
-    mark = decimal or find_decimal_mark((cell for one in numbers for cell in one.list_marked_cells()), default)
+    mark = decimal or find_decimal_mark((cell for one in numbers for cell in one.marked_cells), default)
     columns: dict[str, NDArray[Any]] = {}
     dates: dict[str, str] = {}
     for name, column in pending.items():
@@ -157,7 +158,10 @@ def parse_columns(
             columns[name] = column.parse_numbers(mark) if column.kind == "number" else column.parse_texts(notes)
     columns = {name: _remove_infinities(name, values, notes) for name, values in columns.items()}
     remarks = {**raw.notes, **{key: ", ".join(value) for key, value in notes.items()}}
-    return Table(columns, "", remarks, mark, dates, units={one.name: one.find_unit(mark) for one in numbers})
+    units = {one.name: one.find_unit(mark) for one in numbers}
+    cells = {one.name: find_ambiguity(one.marked_cells, mark, units[one.name]) for one in numbers}
+    ambiguous = {name: one for name, one in cells.items() if one and not (one.is_plain and raw.decimal == mark)}
+    return Table(columns, "", remarks, mark, dates, units=units, ambiguous=ambiguous)
 
 
 def _needs_numeric_dates(column: pa.ChunkedArray, kind: Kind | None) -> bool:
@@ -274,8 +278,9 @@ class _TextColumn:
     lines: NDArray[np.int64]
     kind: Kind
 
-    def list_marked_cells(self) -> list[Cell]:
-        """Return enough cells to tell which decimal marks the column uses."""
+    @cached_property
+    def marked_cells(self) -> list[Cell]:
+        """Enough cells to tell which decimal marks the column uses."""
         if self._plain_numbers is None:
             return self._distinct_cells[0]
         rows = _find_marked_rows(self.strings[:HEAD_CELLS], self._plain_numbers[1])
@@ -284,7 +289,7 @@ class _TextColumn:
         return [(int(self.lines[row]), self.strings[row].as_py()) for row in rows if row >= 0]
 
     def parse_numbers(self, mark: str) -> NDArray[np.float64]:
-        if self._plain_numbers is not None and (self._plain_numbers[1] == mark or not self.list_marked_cells()):
+        if self._plain_numbers is not None and (self._plain_numbers[1] == mark or not self.marked_cells):
             return self._plain_numbers[0]
         cells, codes = self._distinct_cells
         return require_numbers(self.name, [(line, BOOLEANS.get(one.lower(), one)) for line, one in cells], mark)[codes]

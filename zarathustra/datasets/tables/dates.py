@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.datasets.tables.table import Cell, refuse
+from zarathustra.datasets.tables.table import Avoidable, Cell
 
 EPOCH: Final = date(2000, 1, 1)
 DAY: Final = 86_400  # seconds
@@ -96,7 +96,7 @@ def _find_field_order(name: str, days: dict[_DateFields, Cell], default: str | N
 
 
 def _bad_date_error(name: str, cell: Cell, why: str) -> Exception:
-    return refuse(f"line {cell[0]}: {cell[1][:40]!r} {why}: write dates as 2024-02-01, or add --drop {name!r}")
+    return Avoidable(f"line {cell[0]}: {cell[1][:40]!r} {why}: write dates as 2024-02-01", f", or add --drop {name!r}")
 
 
 def _parse_date_and_time(text: str) -> tuple[_DateFields, float] | None:

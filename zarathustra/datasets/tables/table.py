@@ -27,6 +27,27 @@ Cell = tuple[int, str]  # line number and text
 
 
 @dataclass(frozen=True)
+class Ambiguity:
+    """A typical cell of a column whose numbers have two meanings, such as "1,659" or "12%". It was read as `value`.
+
+    `is_plain` means that its only mark was taken for the decimal mark.
+    """
+
+    text: str
+    value: float
+    other: float
+    is_plain: bool
+
+
+class Avoidable(Invalid):
+    """Unreadable data that an option of `project init` gets around. `plain` is the message without that advice."""
+
+    def __init__(self, plain: str, advice: str) -> None:
+        super().__init__(Reason.BAD_DATA, plain + advice)
+        self.plain = plain
+
+
+@dataclass(frozen=True)
 class Table:
     """Parsed columns by name, and `notes` for the user on what was changed or left out.
 
@@ -43,6 +64,7 @@ class Table:
     dates: Mapping[str, str] = field(default_factory=dict)
     text: str | None = None
     units: Mapping[str, str] = field(default_factory=dict)
+    ambiguous: Mapping[str, Ambiguity] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -73,7 +95,7 @@ class Request:
             raise refuse(f"the column {min(both)!r} is needed, so it cannot be dropped")
         chosen = set(unique) - dropped if self.is_training else needed
         if repeated := [name for name, count in Counter(names).items() if count > 1 and name in chosen]:
-            raise refuse(f"the column {repeated[0]!r} appears twice: rename one, or leave both out with --drop")
+            raise Avoidable(f"the column {repeated[0]!r} appears twice: rename one", ", or leave both out with --drop")
         return [position for position, name in enumerate(names) if name in chosen]
 
 

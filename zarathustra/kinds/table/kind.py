@@ -104,11 +104,11 @@ class TableKind(RowKind[Tabular]):
         return replace(self._raw, columns=tuple(add_categories(one, columns[one.name]) for one in self._raw.columns))
 
     def read_inputs(self, rows: Any) -> Inputs:
-        from zarathustra.datasets.sources import load_fitted_rows
+        from zarathustra.datasets.sources import load_fitted_table
         from zarathustra.kinds.table.category_counts import check_categories
 
-        columns = load_fitted_rows(source := to_source(rows), self.fitted)
-        return Inputs(columns, (), *check_categories(self.fitted, columns, source))
+        table = load_fitted_table(source := to_source(rows), self.fitted)
+        return Inputs(table.columns, (), *check_categories(self.fitted, table.columns, source), table.ambiguous)
 
     def read_labelled(self, data: Path, types: Mapping[str, ColumnType], decimal: str | None) -> Columns:
         from zarathustra.datasets.sources import load_fitted_rows

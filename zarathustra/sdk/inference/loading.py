@@ -1,5 +1,6 @@
 """Load a project's model as a `Predictor`, from the network or from a local folder."""
 
+from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
@@ -7,22 +8,41 @@ from typing import cast
 
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import RewardStatus
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.files.user_files import read_parameters, read_text
+from zarathustra.drafting.tensors import INPUT
+from zarathustra.files.user_files import read_file, read_parameters, read_text
+from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
-from zarathustra.formats.preprocessing import PredictionFiles, Supervised, TextPreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import (
+    PredictionFiles,
+    RawPreprocessing,
+    Supervised,
+    Tabular,
+    TextPreprocessing,
+    parse_preprocessing,
+)
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.kinds.table.ranges import measure_ranges
 from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champion_copy
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
-from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_project_model
+from zarathustra.sdk.projects.folder import (
+    ARCHITECTURE,
+    BASE,
+    CHAMPION,
+    DATA,
+    INITIAL,
+    PREPROCESSING,
+    read_project_model,
+)
 from zarathustra.telemetry.log import get_logger
 
 
@@ -50,11 +70,22 @@ async def _fetch_champion(reader: Reader, project_id: ProjectId) -> Predictor:
     spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)
     parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
     document, preprocessing = spec.get_file("architecture"), spec.get_file("preprocessing")
-    return Predictor(
+    predictor = Predictor(
         *read_model(spec.architecture, parameters, await fetch_referenced_file(reader, document)),
         _parse_model_preprocessing(preprocessing) if preprocessing else None,
         await _fetch_description(reader, project_id, project.champion_index),
     )
+    with suppress(Retry, Invalid):  # the training rows only improve the warnings
+        if isinstance(predictor.preprocessing, RawPreprocessing):
+            evaluator = (await fetch_spec(reader, project_id, "evaluator", project=project)).get_file("evaluator")
+            return _add_ranges(predictor, await fetch_referenced_file(reader, evaluator))
+    return _add_ranges(predictor, b"")
+
+
+def _add_ranges(predictor: Predictor, data: bytes) -> Predictor:
+    if not isinstance(table := predictor.preprocessing, Tabular):
+        return predictor
+    return replace(predictor, ranges=measure_ranges(table, read_arrays(data).get(INPUT) if data else None))
 
 
 def _parse_model_preprocessing(raw: bytes) -> Supervised | TextPreprocessing:
@@ -104,8 +135,12 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
         preprocessing = _parse_model_preprocessing(
             read_text(folder / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
         )
-    return Predictor(
+    predictor = Predictor(
         *read_model(architecture, read_project_model(path, spec), base),
         preprocessing,
         f"the champion when the folder was pulled, {path}" if is_pulled else f"the baseline, {path}",
     )
+    with suppress(Invalid):  # a folder may have only the model
+        if isinstance(preprocessing, RawPreprocessing):
+            return _add_ranges(predictor, read_file(folder / DATA, max_bytes=MAX_DATA_BYTES))
+    return _add_ranges(predictor, b"")

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.tables.table import Avoidable
 from zarathustra.exact.rows import compute_softmax
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
@@ -23,8 +24,11 @@ from zarathustra.formats.preprocessing import (
     decode_target,
     list_targets,
 )
+from zarathustra.kinds.base import to_source
 from zarathustra.kinds.registry import get_kind
+from zarathustra.kinds.table.ranges import Range, check_notation, count_far, describe_far
 from zarathustra.scoring.engines import Graph, build_graph
+from zarathustra.sdk.inference.kept_columns import format_kept, load_kept_cells
 
 
 @dataclass(frozen=True)
@@ -39,7 +43,9 @@ class Predictions:
         unseen: For each column, how many values were not among the training categories. They count as missing.
             This includes missing values where pandas may have replaced a category such as "None".
         other_targets: The names of the further columns of `values`.
-        warnings: A sentence for each column in `unseen`, and one if texts are empty.
+        warnings: A sentence for each column in `unseen`, for each that is far outside its training range or has
+            ambiguous numbers, and one if texts are empty.
+        kept: The input columns that were named in `keep`, as text.
     """
 
     target: str
@@ -49,6 +55,7 @@ class Predictions:
     unseen: Mapping[str, int] = field(default_factory=dict)
     other_targets: Sequence[str] = ()
     warnings: Sequence[str] = ()
+    kept: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     def to_csv(self) -> str:
         """Return the predictions as CSV with a header."""
@@ -58,6 +65,7 @@ class Predictions:
 def format_csv(predictions: Predictions, *, has_header: bool) -> str:
     """Format all rows with one `%`, which is twice as fast as a `csv.writer`."""
     columns: list[tuple[str, str, Any]] = [("file", "%s", _quote(predictions.files))] if predictions.files else []
+    columns += [(name, "%s", _quote(texts)) for name, texts in predictions.kept.items()]
     targets, probabilities = (predictions.target, *predictions.other_targets), predictions.probabilities
     for name, values in zip(targets, np.atleast_2d(predictions.values.T).tolist(), strict=True):
         columns.append((name, "%s", _quote(values)) if probabilities else (name, "%.10g", values))
@@ -93,6 +101,7 @@ class Predictor:
     tensors: Tensors = field(repr=False)
     preprocessing: Preprocessing | None = field(repr=False)
     description: str
+    ranges: Mapping[str, Range] = field(default_factory=dict, repr=False)
 
     def __post_init__(self) -> None:
         if isinstance(self.preprocessing, Supervised):
@@ -103,7 +112,7 @@ class Predictor:
         """The `tokenizer.json` of a model of sentences, which treats raw text as `predict` does; else None."""
         return get_kind(self.preprocessing).export_tokenizer()
 
-    def predict(self, rows: Any) -> Predictions:
+    def predict(self, rows: Any, *, keep: str | Sequence[str] = ()) -> Predictions:
         """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.
 
         Args:
@@ -111,15 +120,22 @@ class Predictor:
                 ignored. An image model takes the path of an image or a folder, a list of paths, or an array of pixels.
                 A model of sentences takes a string, a list of strings, the path of a .txt file with one on each line,
                 or that of a folder of .txt files.
+            keep: Columns of a table to copy into the result, such as an id.
 
         Raises:
             Invalid: A column is missing or a value is unreadable; or this is a language model, or a project without a
                 preprocessing file.
         """
         preprocessing = self._require_preprocessing()
-        columns, files, unseen, remarks = get_kind(preprocessing).read_inputs(rows)
+        try:
+            columns, files, unseen, remarks, ambiguous = get_kind(preprocessing).read_inputs(rows)
+        except Avoidable as error:
+            raise Invalid(error.reason, error.plain) from None
+        doubts, names = check_notation(self.ranges, ambiguous), [keep] if isinstance(keep, str) else list(keep)
+        kept = format_kept(load_kept_cells(to_source(rows), names), names, list_targets(preprocessing)) if names else {}
         found = predict_columns(build_graph(self.architecture, self.tensors), self.architecture, preprocessing, columns)
-        return replace(found, files=files, unseen=unseen, warnings=remarks)
+        far = describe_far(self.ranges, count_far(self.ranges, columns), len(found.values))
+        return replace(found, files=files, unseen=unseen, warnings=[*remarks, *doubts, *far], kept=kept)
 
     def to_onnx(self) -> bytes:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`.

@@ -1,10 +1,10 @@
 """Writes the predictions for a file as CSV. A large table is processed in batches, on all cores."""
 
 import threading
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Final
 
@@ -12,9 +12,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.datasets.batches import BATCH_BYTES, NeedsWholeTable, ReadBatch, iter_batches
 from zarathustra.datasets.containers import DAMAGE
 from zarathustra.datasets.sources import is_parquet, parse_fitted_rows
-from zarathustra.formats.preprocessing import Tabular
+from zarathustra.datasets.tables.table import Request
+from zarathustra.formats.preprocessing import Tabular, list_targets
 from zarathustra.kinds.table.category_counts import CategoryCounts, count_categories
+from zarathustra.kinds.table.ranges import check_notation, count_far, describe_far
 from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.inference.kept_columns import format_kept
 from zarathustra.sdk.inference.predictor import Predictor, format_csv, predict_columns
 from zarathustra.system.threads import count_cores
 
@@ -27,11 +30,12 @@ class _Batch:
 
     csv: bytes
     counts: CategoryCounts
+    far: Counter[str]
     notation: object
 
 
 def write_predictions(
-    predictor: Predictor, path: Path, output: IO[bytes], *, batch_bytes: int = BATCH_BYTES
+    predictor: Predictor, path: Path, output: IO[bytes], *, keep: Sequence[str] = (), batch_bytes: int = BATCH_BYTES
 ) -> tuple[int, Sequence[str]]:
     """Write `predictor.predict(path).to_csv()` to an empty, seekable file. Return the number of rows and the warnings.
 
@@ -39,40 +43,48 @@ def write_predictions(
     """
     if isinstance(table := predictor.preprocessing, Tabular):
         try:
-            counts = _write_batches(_predict_batches(predictor, table, iter_batches(path, batch_bytes)), output)
+            batches = _predict_batches(predictor, table, iter_batches(path, batch_bytes), keep)
+            counts, far = _write_batches(batches, output)
         except (NeedsWholeTable, Invalid, UnicodeError, *DAMAGE):
             output.seek(0)
             output.truncate()
         else:
-            return counts.rows, [*counts.describe_unseen(), *(counts.describe_lost() if is_parquet(path) else ())]
-    predictions = predictor.predict(path)
+            lost = counts.describe_lost() if is_parquet(path) else []
+            return counts.rows, [*counts.describe_unseen(), *lost, *describe_far(predictor.ranges, far, counts.rows)]
+    predictions = predictor.predict(path, keep=keep)
     output.write(predictions.to_csv().encode())
     return len(predictions.values), predictions.warnings
 
 
-def _write_batches(batches: Iterator[_Batch], output: IO[bytes]) -> CategoryCounts:
+def _write_batches(batches: Iterator[_Batch], output: IO[bytes]) -> tuple[CategoryCounts, Counter[str]]:
     if (first := next(batches, None)) is None:
         raise NeedsWholeTable
     output.write(first.csv)
-    counts = first.counts
+    counts, far = first.counts, first.far
     for batch in batches:
         if batch.notation != first.notation:
             raise NeedsWholeTable
         output.write(batch.csv)
-        counts += batch.counts
-    return counts
+        counts, far = counts + batch.counts, far + batch.far
+    return counts, far
 
 
-def _predict_batches(predictor: Predictor, fitted: Tabular, batches: Iterable[ReadBatch]) -> Iterator[_Batch]:
+def _predict_batches(
+    predictor: Predictor, fitted: Tabular, batches: Iterable[ReadBatch], keep: Sequence[str]
+) -> Iterator[_Batch]:
     own = threading.local()  # a graph runs one batch at a time
 
     def predict(number: int, read: ReadBatch) -> _Batch:
         table = parse_fitted_rows(read, fitted)
+        if check_notation(predictor.ranges, table.ambiguous):
+            raise NeedsWholeTable
+        kept = format_kept(read(Request(keep, is_training=False)), keep, list_targets(fitted)) if keep else {}
         if not hasattr(own, "graph"):
             own.graph = build_graph(predictor.architecture, predictor.tensors)
         predictions = predict_columns(own.graph, predictor.architecture, fitted, table.columns)
-        text = format_csv(predictions, has_header=number == 0)
-        return _Batch(text.encode(), count_categories(fitted, table.columns), (table.decimal, table.dates, table.units))
+        text = format_csv(replace(predictions, kept=kept), has_header=number == 0)
+        counts, far = count_categories(fitted, table.columns), count_far(predictor.ranges, table.columns)
+        return _Batch(text.encode(), counts, far, (table.decimal, table.dates, table.units))
 
     return _map_in_threads(predict, batches)
 

@@ -29,7 +29,7 @@ ROWS = "".join(f"{n}.5;{('north', 'süd', 'moon')[n % 3]};01/02/2024;\n" for n i
 
 
 class BatchesOnly(Predictor):
-    def predict(self, rows: object):
+    def predict(self, rows: object, **options: object):
         raise AssertionError("the table was read whole")
 
 

@@ -36,7 +36,8 @@ if TYPE_CHECKING:
 
 OVERRIDE: Final = "To go on all the same, pass --force, or `force=True` in Python"
 CHOICE_ROWS: Final = 2048
-SMALLER: Final = "Use fewer or shallower trees (n_estimators, max_depth, num_leaves), or fewer and narrower layers"
+FEWER_TREES: Final = "Use fewer or shallower trees (n_estimators, max_depth, num_leaves)"
+SMALLER: Final = "Use a smaller model, such as one with fewer or narrower layers"
 
 
 @dataclass(frozen=True)
@@ -337,4 +338,6 @@ def _read_model_within_limits(architecture: OpenArchitecture, content: bytes) ->
         found = next((error.details[key] for key in ("length", "work", "count") if key in error.details), None)
         limit = error.details.get("limit")
         numbers = f": {found:,} against {limit:,}" if isinstance(found, int) and isinstance(limit, int) else ""
-        raise Invalid(error.reason, f"{error.message}{numbers}. {SMALLER}", **error.details) from error
+        header = content[: 8 + int.from_bytes(content[:8], "little")]  # it has the graph, as JSON within JSON
+        advice = FEWER_TREES if b'"Trees\\"' in header else SMALLER
+        raise Invalid(error.reason, f"{error.message}{numbers}. {advice}", **error.details) from error

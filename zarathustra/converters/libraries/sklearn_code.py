@@ -52,7 +52,7 @@ class _Estimators:
 
 def convert_function(step: Any, frame: Frame, columns: Columns) -> Frame:
     """Convert a FunctionTransformer."""
-    frame = require_numbers(frame).widen().rename(None) if step.validate else frame
+    frame = require_numbers(frame).uncast().widen().rename(None) if step.validate else frame
     if step.func in FUNCTIONS:
         columns.rounded.append(f"`np.{step.func.__name__}`")
         return require_numbers(frame).then(FUNCTIONS[step.func])

@@ -64,7 +64,8 @@ def predict(model: Any, table: Any) -> Any:
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
     converter = find_by_class({**ESTIMATORS, **WRAPPERS}, model)
-    return converter(model, frame if converter in WRAPPERS.values() else require_numbers(frame).widen(), columns)
+    given = frame if converter in WRAPPERS.values() else require_numbers(frame).uncast().widen()
+    return converter(model, given, columns)
 
 
 def _convert_any(model: Any, frame: Frame, columns: Columns) -> Prediction:

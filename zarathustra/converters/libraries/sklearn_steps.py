@@ -67,7 +67,7 @@ def transform(step: Any, frame: Frame, columns: Columns) -> Frame:
     if convert in KEEP_DATAFRAMES:
         found = convert(step, frame, columns)
         return found.rename(names) if found.names is None and (names := list_output_names(step)) else found
-    found = convert(step, require_numbers(frame).widen(), columns)
+    found = convert(step, require_numbers(frame if convert is _convert_encoder else frame.uncast()).widen(), columns)
     return replace(found, is_flat=False).rename(list_output_names(step) or None)
 
 

@@ -57,7 +57,8 @@ class Feature:
 
     `name` is None unless the feature is a column of a DataFrame. There it may be a date, or a pandas categorical with
     the given `categories`, and `symbol` is what the traced function that returned it knows about it. `has_same_bits`
-    means that a computed `source` has the same bits as in the original.
+    means that a computed `source` has the same bits as in the original. A number that was cast to a categorical has
+    the `uncast` feature, which also holds the values that the training rows lack.
     """
 
     source: Value
@@ -71,6 +72,7 @@ class Feature:
     categories: tuple[str, ...] = ()
     symbol: Any = None
     has_same_bits: bool = False
+    uncast: "Feature | None" = None
 
     @property
     def is_discrete(self) -> bool:
@@ -82,11 +84,11 @@ class Feature:
         return self.values.dtype == np.float64 or any(function is WIDEN for function, _ in self.steps)
 
     def then(self, function: Function, parameter: Any = None) -> "Feature":
-        return replace(self, steps=(*self.steps, (function, parameter)), symbol=None)
+        return replace(self, steps=(*self.steps, (function, parameter)), symbol=None, uncast=None)
 
     def encode(self, values: Array) -> "Feature":
         """Return a copy of this categorical feature in which each category is encoded as its entry in `values`."""
-        return replace(self, steps=(), values=values, is_encoded=True, symbol=None)
+        return replace(self, steps=(), values=values, is_encoded=True, symbol=None, uncast=None)
 
     def transform(self, x: Array) -> Array:
         """Apply the steps in the precision of `x`, as scikit-learn does."""
@@ -127,7 +129,12 @@ class Frame:
         """Return the columns as a DataFrame with these names, or without names as an array, which has one dtype."""
         if names is not None:
             return replace(self, features=tuple(replace(a, name=b) for a, b in zip(self.features, names, strict=True)))
-        return replace(self, features=tuple(replace(one, name=None, categories=()) for one in self.features))
+        return replace(self, features=tuple(replace(one, name=None, categories=()) for one in self.uncast().features))
+
+    def uncast(self) -> "Frame":
+        """Return the columns as numpy reads them: a number that was cast to a categorical is that number again."""
+        features = (replace(one.uncast, name=one.name) if one.uncast else one for one in self.features)
+        return replace(self, features=tuple(features))
 
     def widen(self) -> "Frame":
         """Return the columns as they are in an array. As with `numpy.hstack`, one float64 column makes all float64."""
@@ -151,7 +158,7 @@ def to_frame(value: Value) -> Frame:
 
 def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
     """Concatenate the columns of several frames into one array."""
-    return Frame(tuple(feature for one in frames for feature in one.features), is_sparse).widen()
+    return Frame(tuple(feature for one in frames for feature in one.features), is_sparse).uncast().widen()
 
 
 def map_values(feature: Feature, rows: Array) -> Value:

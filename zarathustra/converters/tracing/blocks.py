@@ -10,7 +10,16 @@ import pandas as pd
 from zarathustra.converters.tracing import operations
 from zarathustra.converters.tracing.choices import build_constant
 from zarathustra.converters.tracing.errors import HISTORY, STATISTICS, refuse, refuse_other_rows
-from zarathustra.converters.tracing.symbols import TRACE, Choice, Number, Symbol, is_numeric, note_read, sample
+from zarathustra.converters.tracing.symbols import (
+    TRACE,
+    Choice,
+    Number,
+    Symbol,
+    get_origin,
+    is_numeric,
+    note_read,
+    sample,
+)
 
 # The length that traced code sees, so that `np.zeros(len(x))` works. No real constant is likely to be this prime.
 ROWS: Final = 65_521
@@ -78,8 +87,8 @@ class Block:
 
     def to_array(self) -> "Block":
         """Return the columns as an array, in which all numbers have one dtype."""
-        block = replace(self, names=tuple(range(len(self.names))), is_array=True)
-        dtypes = [one.dtype for one in self.symbols if isinstance(one, Number | Choice) and is_numeric(one.dtype)]
+        block = replace(self.map(get_origin), names=tuple(range(len(self.names))), is_array=True)
+        dtypes = [one.dtype for one in block.symbols if isinstance(one, Number | Choice) and is_numeric(one.dtype)]
         if len(dtypes) < len(self.symbols) or len(set(dtypes)) < 2:
             return block
         common = np.result_type(*(getattr(dtype, "numpy_dtype", dtype) for dtype in dtypes))

@@ -81,6 +81,8 @@ def to_feature(symbol: Symbol) -> Feature:
             categories = getattr(dtype, "categories", ())
             choice = to_choice(symbol, categories) if symbol.origin else symbol  # a new value is unknown, not missing
             encoded = choice.key.encode(_list_entries(choice.values, dtype))
+            if isinstance(symbol.origin, Number):
+                encoded = replace(encoded, uncast=to_feature(symbol.origin))
             return replace(encoded, symbol=symbol, categories=tuple(map(str, categories)), is_date=dtype.kind in "mM")
         case Text():
             return replace(to_feature(to_choice(symbol, list_occurring(symbol))), symbol=symbol)

@@ -74,7 +74,7 @@ def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> 
     columns.rounded += filter(None, map(trace.lines.get, _list_rounded(result)))
     columns.warnings += trace.warnings
     columns.uncovered += trace.uncovered
-    return found.widen().rename(None) if result.is_array else found.rename([one or 0 for one in result.names])
+    return found.uncast().widen().rename(None) if result.is_array else found.rename([one or 0 for one in result.names])
 
 
 def _call(function: Callable[[Any], Any], given: Block) -> Block:

@@ -30,6 +30,7 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing, SentencePreprocessing
+from zarathustra.telemetry.activity import show_activity
 
 if TYPE_CHECKING:
     from zarathustra.converters.edits.fitted_table import FittedTable
@@ -108,8 +109,10 @@ def import_model(
         _Project(architecture, preprocessing, _select_rows(rows, architecture), targets, wanted, table, force),
         list[str](),
     )
-    with _silence_warnings():
-        converted = [_convert_and_verify(one, project, notes) for one in loaded]
+    converted: list[tuple[list[Adapted], bytes]] = []
+    with _silence_warnings(), show_activity(lambda: f"converting and checking: {len(converted)} of {len(loaded)} done"):
+        for member in loaded:
+            converted.append(_convert_and_verify(member, project, notes))
     for note in dict.fromkeys(notes):
         warnings.warn(note, stacklevel=2)
     adapted, content = converted[0]

@@ -53,7 +53,7 @@ class Comparison:
         self._require_same_shape(inputs)
         self._spreads = [_measure_spread(values) for _, values in self.usual.items()]
         controls = np.union1d(np.linspace(0, len(rows) - 1, CONTROL_ROWS).astype(int), np.isnan(rows).argmax(axis=0))
-        self._controls, self._control_results = rows[controls], self.usual.iloc[controls]
+        self._controls, self._control_results = rows[controls], _to_table(self.usual.iloc[controls])
 
     def _require_same_shape(self, inputs: Table) -> None:
         table = single = self.usual
@@ -147,15 +147,14 @@ class Comparison:
             with warnings.catch_warnings(), np.errstate(invalid="warn"):
                 warnings.filterwarnings("error", "invalid value encountered in cast")  # its result is undefined
                 table = self.call(inputs.take(np.append(np.arange(count), count + positions)))
-            if self.find_differences(table[:count], self._control_results).any():
+            controls, usual = table[:count], self._control_results
+            if not controls.equals(usual) and self.find_differences(controls, usual).any():
                 raise ValueError("the results depend on the batch")
             return table[count:].set_axis(positions)
 
-        parts, untried = apply_where_possible(call, [np.arange(len(rows))], attempts=1)
-        if untried:
-            groups = [np.flatnonzero(labels == label) for label in np.unique(labels)]
-            parts, _ = apply_where_possible(call, groups, len(groups) + MAX_HALVINGS)
-        table = pd.concat(parts or [self.usual[:0]])
+        is_new_gap = np.isnan(rows) & ~np.isnan(self._controls).any(axis=0)
+        parts = _call_in_groups(call, [np.flatnonzero(labels == label) for label in np.unique(labels)], is_new_gap)
+        table = pd.concat(parts or [self.usual[:0]]).sort_index()
         return table.index.to_numpy(int), table
 
     def find_differences(self, found: Table, expected: Table, tolerance: float = TOLERANCE) -> Array:
@@ -186,6 +185,32 @@ class Comparison:
         return shorten(", ".join(cells), 300)
 
 
+def _call_in_groups(call: Callable[[Array], Table], groups: list[Array], is_new_gap: Array) -> list[Table]:
+    """Call code on as many rows as it accepts, in few calls. `is_new_gap` marks NaN in columns that never have any."""
+    groups = sorted(groups, key=lambda one: (is_new_gap[one].any(), len(one)))  # similar groups tend to fail together
+    parts, failed = _bisect(call, groups)
+    is_fatal = np.any([is_new_gap[one].all(axis=0) for one in failed], axis=0)
+    rest = [one[~(is_new_gap[one] & is_fatal).any(axis=1)] for one in sorted(failed, key=len, reverse=True)]
+    halves = [half for one in rest for half in np.array_split(one, 2)]
+    return parts + apply_where_possible(call, halves, MAX_HALVINGS)[0]
+
+
+def _bisect(
+    call: Callable[[Array], Table], groups: list[Array], *, fails: bool = False
+) -> tuple[list[Table], list[Array]]:
+    """Return the results for the groups that the code accepts, and the others. `fails` means that some are expected."""
+    if not fails or len(groups) == 1:
+        with suppress(Exception):  # the user's function may raise anything
+            return [call(np.concatenate(groups))], []
+    if len(groups) <= 1:
+        return [], groups
+    parts, failed = _bisect(call, groups[: len(groups) // 2])
+    more_parts, more_failed = _bisect(
+        call, groups[len(groups) // 2 :], fails=not failed or 4 * len(failed) > len(groups)
+    )
+    return parts + more_parts, failed + more_failed
+
+
 def _to_table(result: Any) -> Table:
     return pd.DataFrame(result.toarray() if hasattr(result, "toarray") else result).reset_index(drop=True)
 
@@ -198,6 +223,8 @@ def _measure_spread(values: Series) -> float:
 
 
 def _is_close(found: Series, expected: Series, tolerance: float) -> Array:
+    if found.dtype == expected.dtype == "category" and found.array.equals(expected.array):  # the fast, usual case
+        return np.ones(len(found), bool)
     if holds_numbers(found) and holds_numbers(expected):
         x, y = (to_floats(one).clip(-MAX_FLOAT32, MAX_FLOAT32) for one in (found, expected))
         margin = tolerance + ROUNDING * np.abs(y) + 1e-11

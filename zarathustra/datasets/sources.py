@@ -143,6 +143,8 @@ def is_image_folder(path: Path) -> bool:
 def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTable:
     if isinstance(source, pa.Table):
         return arrow_files.read_arrow(source, request)
+    if hasattr(type(source), "lazy"):  # a DataFrame or LazyFrame of Polars, whose strings are parsed as pandas' are
+        return replace(arrow_files.read_arrow(source.lazy().collect().to_arrow(), request), is_typed=False)
     if hasattr(source, "items"):
         return arrow_files.read_mapping(source, request)
     if not isinstance(source, Path | str):

@@ -32,7 +32,7 @@ def read_sentences(sentences: SentencePreprocessing, source: Any) -> tuple[Colum
             return {name: texts}, files
         if is_text_file(source) and not _has_header(source, name):
             return {name: load_lines(source)}, ()
-    elif isinstance(source, list | tuple) or getattr(source, "ndim", None) == 1:  # also an array or a pandas Series
+    elif isinstance(source, list | tuple) or len(getattr(source, "shape", ())) == 1:  # also an array or a Series
         source = {name: [None if text is None or text != text else str(text) for text in source]}  # noqa: PLR0124  (NaN)
     return load_rows(source, {name: "text"}), ()
 

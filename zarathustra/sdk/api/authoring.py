@@ -66,7 +66,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
 
     Args:
         folder: A new or empty folder.
-        data: A pandas DataFrame, an Arrow table, a mapping of columns, or a path. The path is a table in any supported
+        data: A pandas, Polars or Arrow table, a mapping of columns, or a path. The path is a table in any supported
             format, a text file, or a folder with a subfolder of images or .txt files for each class.
         deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
             A time without a time zone is in UTC.

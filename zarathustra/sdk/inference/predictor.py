@@ -116,7 +116,7 @@ class Predictor:
         """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.
 
         Args:
-            rows: A pandas DataFrame, an Arrow table, a mapping of columns, or the path of a table. Extra columns are
+            rows: A pandas or Polars DataFrame, an Arrow table, a mapping of columns, or a path. Extra columns are
                 ignored. An image model takes the path of an image or a folder, a list of paths, or an array of pixels.
                 A model of sentences takes a string, a list of strings, the path of a .txt file with one on each line,
                 or that of a folder of .txt files.

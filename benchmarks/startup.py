@@ -14,7 +14,14 @@ from typing import Final
 from zarathustra.cli.start import FOLDER, SERVICES
 
 RUNS: Final = 5
-COMMANDS: Final = ("--version", "--help", "reason oversize", "project show --help", "submission --help")
+COMMANDS: Final = (
+    "--version",
+    "--help",
+    "reason oversize",
+    "project --help",
+    "submission submit --help",
+    "devnet --help",
+)
 MIB: Final = 1024  # ru_maxrss is in KiB
 
 

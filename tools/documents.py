@@ -1,4 +1,4 @@
-"""Generates the documents that would otherwise go stale: `docs/reference`, and some files of `deploy`.
+"""Generates the documents that would otherwise go stale: `docs/reference`, the CLI's help, and some files of `deploy`.
 
 python -m tools.documents            write them
 python -m tools.documents --check    list those that are out of date
@@ -24,6 +24,7 @@ from tools.pages.settings import SERVICES, build_settings
 from tools.pages.topics import build_topics
 from tools.paths import ROOT
 from zarathustra.bus.topics import load_catalogue
+from zarathustra.cli.help_pages import render_pages
 from zarathustra.cli.main import cli
 
 REFERENCE = Path("docs/reference")
@@ -44,6 +45,7 @@ def build_documents(root: Path) -> Mapping[Path, str]:
         REFERENCE / "reasons.md": build_reasons(),
         REFERENCE / "settings.md": build_settings(),
         REFERENCE / "topics.md": build_topics(load_catalogue(), SERVICES),
+        Path("zarathustra/cli/help_pages.json"): render_pages(cli),
         COMPOSE / ".env.example": build_environment(_read(root / COMPOSE / "compose.yaml")),
         CHART / "settings.json": build_chart_settings(),
         **{CHART / "monitoring" / "dashboards" / f"{board.name}.json": to_json(board) for board in DASHBOARDS},

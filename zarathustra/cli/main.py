@@ -11,6 +11,7 @@ import click
 
 from zarathustra.cli.extras import EXTRAS, describe_missing
 from zarathustra.cli.first_steps import FirstStepsGroup
+from zarathustra.cli.help_pages import find_page
 from zarathustra.cli.lazy import LazyCommands
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
@@ -107,7 +108,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
         messages = Messages(real.fileno(), "w", closefd=False)
         sys.stderr = TextIOWrapper(messages, real.encoding, real.errors, write_through=True)
     try:
-        cli(arguments, prog_name="zarathustra")
+        page = find_page(sys.argv[1:] if arguments is None else arguments)
+        if page is None:
+            cli(arguments, prog_name="zarathustra")
+        else:  # as a command, so that click handles a closed pipe and the exit status
+            click.Command("help", callback=lambda: click.echo(page))([])
     except ZarathustraError as error:
         _exit_with_error(error, as_json=as_json)
     except ModuleNotFoundError as error:

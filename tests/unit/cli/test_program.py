@@ -13,6 +13,7 @@ from click.testing import CliRunner
 from tests.kit.paths import ROOT
 from tests.kit.wording import find_model_words
 from zarathustra.cli.first_steps import FIRST_STEPS
+from zarathustra.cli.help_pages import WIDTH, find_page
 from zarathustra.cli.main import PLACES, cli
 from zarathustra.sdk.projects.folder import locate_test_set
 
@@ -77,7 +78,8 @@ def test_help_of_commands_that_serve_predictions_names_no_model(group: str, name
         (["--help"], HEAVY),
         (["--version"], HEAVY),
         (["reason", "oversize"], HEAVY),
-        (["project", "show", "--help"], HEAVY - {"aiohttp", "structlog"}),
+        (["project", "init", "--help"], HEAVY),
+        (["project", "show", "1", "--help"], HEAVY - {"aiohttp", "structlog"}),
     ],
 )
 def test_command_imports_only_the_modules_it_uses(arguments: list[str], unneeded: set[str]) -> None:
@@ -90,3 +92,10 @@ def test_command_imports_only_the_modules_it_uses(arguments: list[str], unneeded
     )
     ended = subprocess.run([sys.executable, "-c", program], check=False, cwd=ROOT, capture_output=True, text=True)  # noqa: S603  our own interpreter
     assert (ended.returncode, ended.stderr) == (0, "")
+
+
+@pytest.mark.parametrize("command", ["project", "submission submit"])
+def test_prerendered_help_is_that_of_the_command(command: str) -> None:
+    arguments = [*command.split(), "--help"]
+    printed = CliRunner().invoke(cli, arguments, prog_name="zarathustra", terminal_width=WIDTH).output
+    assert f"{find_page(arguments)}\n" == printed

@@ -1,0 +1,33 @@
+"""The prerendered --help of each command. Importing a command only to describe it can take seconds."""
+
+import json
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+import click
+
+PAGES: Final = Path(__file__).with_suffix(".json")  # written by `make generate`
+WIDTH: Final = 78  # click's, in any terminal of 80 columns or more
+
+
+def find_page(arguments: Sequence[str]) -> str | None:
+    """Return the help text if the arguments are only a command's name and --help."""
+    if list(arguments[-1:]) != ["--help"]:
+        return None
+    lines = json.loads(PAGES.read_bytes()).get(" ".join(["zarathustra", *arguments[:-1]]))
+    return None if lines is None else "\n".join(lines)
+
+
+def render_pages(root: click.Group) -> str:
+    """Return the content of PAGES. This imports all commands."""
+    contexts = _walk(click.Context(root, info_name="zarathustra", terminal_width=WIDTH))
+    pages = {one.command_path: one.get_help().split("\n") for one in contexts if one.command.add_help_option}
+    return json.dumps(pages, indent=1, sort_keys=True) + "\n"
+
+
+def _walk(context: click.Context) -> Iterator[click.Context]:
+    yield context
+    if isinstance(context.command, click.Group):
+        for name, command in context.command.commands.items():
+            yield from _walk(click.Context(command, context, name, **command.context_settings))

@@ -163,7 +163,8 @@ def _suspect_edits(rows: LabelledRows, model: bytes, table: Preprocessing | None
         return ""
     goal, graph = rows.evaluator.goals[0], build_graph(*read_model(rows.architecture, model))
     has_classes = not goal.definition.is_regression
-    if (has_classes and goal.target_count > 1) or work * len(rows.targets) > MAX_WORK:
+    is_correlation = not has_classes and goal.definition.loss is None  # predictions may then have any scale
+    if (has_classes and goal.target_count > 1) or is_correlation or work * len(rows.targets) > MAX_WORK:
         return ""
     rows = rows.select(np.random.default_rng(0).permutation(len(rows.targets))[:MAX_ROWS])
     targets = _list_classes(rows.targets)[:, None] == np.arange(max(shape[-1], 2)) if has_classes else rows.targets

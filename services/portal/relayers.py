@@ -17,12 +17,12 @@ from sqlalchemy import delete, insert, select
 
 from services.portal.projection.database import Database
 from services.portal.projection.reads.queries import read_project, select_projects
-from services.portal.projection.reads.standings import BOARD_PATH, HISTORY_PATH, RANKING_PATH
+from services.portal.projection.reads.standings import BOARD_PATH, HISTORY_PATH, RANKING_PATH, REVOKED_PATH
 from services.portal.projection.tables import projects, relayed
 from services.portal.schemas import Project
 from services.portal.settings import Settings
 from services.portal.write_ups import parse_write_up
-from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.rulesets import get_ruleset
@@ -32,17 +32,24 @@ from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.relaying.client import RelayerClient, is_genuine_name, is_genuine_team, verify_code
 from zarathustra.relaying.codec import decode
 from zarathustra.relaying.history import clean_row
-from zarathustra.relaying.messages import MAX_MEMBERS_BYTES, MEMBER_SEPARATOR, Digests
+from zarathustra.relaying.messages import (
+    MAX_MEMBERS_BYTES,
+    MAX_REVOCATIONS,
+    MEMBER_SEPARATOR,
+    Digests,
+    require_signer,
+    revocation_digest,
+)
 from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.ranking import rank_board
-from zarathustra.relaying.responses import Board, History, Names, Offer, Ranking, RankingRow, Teams
+from zarathustra.relaying.responses import Board, History, Names, Offer, Ranking, RankingRow, Revocations, Teams
 from zarathustra.relaying.write_ups import WRITE_UP_PATH
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import finishes_before, pause, watch
 
 POLL_SECONDS: Final = 10.0
 TIMEOUT_SECONDS: Final = 10.0
-# Competitions in each round. With up to four requests for each, this stays within a relayer's default rate limit.
+# Competitions in each round. With up to five requests for each, this stays within a relayer's default rate limit.
 RUNNING_PER_ROUND, FINISHED_PER_ROUND = 8, 3
 MAX_COMPETITIONS: Final = 500  # the newest; anyone can publish any number
 MAX_RESPONSE_BYTES: Final = 8 << 20
@@ -163,6 +170,10 @@ class Relayers:
         """Return whether a relayer keeps a public leaderboard for a running competition."""
         return any(project_id in one.offers and one.offers[project_id].has_leaderboard for one in self._relayers)
 
+    def has_test_set(self, project_id: int) -> bool:
+        """Return whether a relayer keeps a running competition's test set, in order to release it."""
+        return any(project_id in one.offers and one.offers[project_id].has_test_set for one in self._relayers)
+
     def get_code_url(self, project_id: int, account: str) -> str:
         """Return the link to an entrant's code, which it has signed; empty if it has delivered none."""
         return self._get_text(CODE_PATH.format(project_id), account)
@@ -241,6 +252,8 @@ class Relayers:
         else:
             relayer.offers.pop(number, None)
         if number in relayer.projects:
+            if project.is_class:
+                await self._copy(relayer, REVOKED_PATH.format(number), partial(parse_revocations, digests, project))
             await self._copy(relayer, BOARD_PATH.format(number), partial(parse_board, number))
             await self._copy(relayer, HISTORY_PATH.format(number), partial(parse_history, digests, number))
             if project.competition and project.competition.claims_until:
@@ -293,6 +306,15 @@ def parse_history(digests: Digests, project_id: ProjectId, content: bytes) -> Co
     rows = decode(History, content).rows[:MAX_HISTORY_ROWS]
     small = (row for row in rows if row.note is None or row.note.is_within_limits)  # others would bloat the cache
     return {HISTORY_PATH.format(project_id): History(tuple(_clean_row(digests, project_id, row) for row in small))}
+
+
+def parse_revocations(digests: Digests, project: Project, content: bytes) -> Copies:
+    """Parse a class's revoked join codes. Raises Invalid unless its host has signed them all."""
+    number, listed = ProjectId(project.project_id), decode(Revocations, content).revocations[:MAX_REVOCATIONS]
+    for one in listed:
+        digest = revocation_digest(digests.deployment, number, one.code)
+        require_signer(parse_address(project.owner), digest, one.signature)
+    return {REVOKED_PATH.format(number): [one.code for one in listed]}
 
 
 def parse_board(project_id: ProjectId, content: bytes) -> Copies:

@@ -20,6 +20,9 @@ T = TypeVar("T")
 
 Amount = Annotated[str, Meta(description="In the smallest unit of the project's token; wei for ETH.")]
 Score = Annotated[int, Meta(description="In millionths; higher is better.")]
+Value = Annotated[
+    float | None, Meta(description="The score in the metric's own unit, such as an RMSE; null if either is unknown.")
+]
 Account = Annotated[str, Meta(description="An Ethereum address: 0x and 40 hexadecimal digits.")]
 Hash = Annotated[str, Meta(description="0x and 64 hexadecimal digits.")]
 CidText = Annotated[str, Meta(description="The IPFS CID of a file.")]
@@ -69,6 +72,7 @@ class About:
     release_key: Annotated[bytes | None, Meta(description="The public key to which entries are encrypted.")] = None
     announcement_cid: Annotated[CidText | None, Meta(description="The text of the latest announcement.")] = None
     counts_best: Annotated[bool, Meta(description="Whether an account's best public score counts by default.")] = False
+    released_by: Annotated[str, Meta(description="The URL of a relayer that has the test set, or empty.")] = ""
 
 
 @dataclass(frozen=True)
@@ -240,6 +244,7 @@ class Standing:
     models: Annotated[int, Meta(description="Its registered entries.")] = 0
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
     members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
+    value: Value = None
 
 
 @dataclass(frozen=True)
@@ -253,6 +258,7 @@ class PublicStanding:
     models: Annotated[int, Meta(description="Its registered entries. Only those can win.")]
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
     members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
+    value: Value = None
 
 
 @dataclass(frozen=True)
@@ -358,6 +364,7 @@ class Competition:
     ending: Annotated[Ending | None, Meta(description="Set in phase NO_WINNER.")] = None
     forfeited: Annotated[Amount, Meta(description="The part of the prize that the owner lost to the treasury.")] = "0"
     slots: Annotated[int, Meta(description="The entries that count for each invited account; 0 if open to all.")] = 0
+    original_deadline: Annotated[datetime | None, Meta(description="Set if the host has moved the deadline.")] = None
 
     @property
     def has_check(self) -> bool:
@@ -463,6 +470,14 @@ class Project:
         """Whether entries differ in size and cost, so that pages show both."""
         return self.ceilings is not None and self.entry.is_runnable
 
+    def to_value(self, score: int | None) -> float | None:
+        """Convert a score to the metric's own unit; None until the portal has read the files that define that unit."""
+        if score is None or self.measure is None:
+            return None
+        if self.measure.unit_power and self.target_scale is None and self.about and self.about.preprocessing_cid:
+            return None
+        return float(f"{self.measure.to_value(score):.10g}")  # a score has at most ten digits
+
 
 @dataclass(frozen=True)
 class Why:
@@ -532,6 +547,7 @@ class LeaderboardRow:
     is_champion: bool
     submission: Submission
     is_copy: Annotated[bool, Meta(description="Another submission of the project has the same file.")] = False
+    value: Value = None
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,4 @@
-"""Finds the words that nobody should read about a competition on predictions."""
+"""Finds the words that nobody should read about a competition on predictions, or about a class."""
 
 import re
 
@@ -6,3 +6,9 @@ import re
 def find_model_words(text: str) -> list[str]:
     """Return each phrase that treats a file of predictions as the model that it is stored as."""
     return re.findall(r"(?i).{0,40}\b(?:models?|dummy|lookup table)\b.{0,40}", " ".join(text.split()))
+
+
+def find_chain_words(text: str) -> list[str]:
+    """Return each phrase about money or Ethereum, which a student does not need."""
+    words = "prize|bond|gas|fee|wallet|ETH|Ethereum|escrow|treasury|reveal|claim|CID|relayer|(?:block)?chain"
+    return re.findall(rf"(?i).{{0,40}}(?<!/)\b(?:{words})s?\b.{{0,40}}", " ".join(text.split()))

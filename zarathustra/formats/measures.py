@@ -91,7 +91,7 @@ class Measure:
 
     def format_gain(self, gain: int) -> str:
         """Format a difference of scores in the metric's unit. An improvement is positive, also for a loss."""
-        return format_number(abs(self.factor) * gain / ONE)
+        return format_number(convert_gain(gain, self.factor))
 
 
 @dataclass(frozen=True)
@@ -113,6 +113,14 @@ class Ceilings:
         """Describe the size and compute limits in one phrase."""
         work = f"{self.max_work:,} work per sample (about {float(f'{self.milliseconds:.2g}'):,g} ms on one core)"
         return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
+
+
+def convert_gain(gain: int, factor: float) -> float:
+    """Convert a gain to the metric's unit. A margin of 0.01 that the chain stores as 0.009999 becomes 0.01 again."""
+    value = abs(factor) * gain / ONE
+    rounded = float(f"{value:.2g}")
+    tolerance = min(0.99, abs(gain) / 500) * abs(factor) / ONE  # less than one step of a score
+    return rounded if abs(rounded - value) < tolerance else value
 
 
 def format_number(value: float, step: float = 0.0) -> str:

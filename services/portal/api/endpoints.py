@@ -11,13 +11,14 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.agreement import Agreement
 from services.portal.api.responses import API, JSON, Bodies, respond
-from services.portal.api.spreadsheet import write_leaderboard
+from services.portal.api.spreadsheet import write_class_leaderboard, write_leaderboard
 from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_account
 from services.portal.projection.reads.conduct import read_conduct
 from services.portal.projection.reads.offers import ProjectFilter, list_offers, sum_paid
 from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.standings import list_standings
 from services.portal.projection.reads.story import explain, read_story
 from services.portal.schemas import (
     AccountSummary,
@@ -125,6 +126,8 @@ async def find_leaders(connection: AsyncConnection, asked: Question) -> Page[Lea
 
 async def find_table(connection: AsyncConnection, asked: Question) -> str:
     project = await queries.find_project(connection, asked.get_number("project"))
+    if project.is_class:
+        return write_class_leaderboard(project, await list_standings(connection, project))
     return write_leaderboard(await queries.list_best(connection, project))
 
 

@@ -80,6 +80,7 @@ class Briefs:
             has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
             has_release_key=bool(project.about and project.about.release_key),
             counts_best=bool(project.about and project.about.counts_best),
+            released_by=project.about.released_by if project.about else "",
             slots=competition.slots,
             predictions=_describe_predictions(project),
             guide=find_guide(project.data_files.attachments if project.data_files else ()),

@@ -18,10 +18,11 @@ from services.portal.tokens import format_token_amount
 from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
+from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.entry_traits import PREDICTIONS
-from zarathustra.formats.measures import OWN_CODE
+from zarathustra.formats.measures import OWN_CODE, Measure
 from zarathustra.legacy.competitions.texts import describe_weaker_rules
 from zarathustra.starter_kit.prize import describe_guarantee
 
@@ -90,9 +91,9 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
         return f"The winner improved the baseline's {metric.name} {scores}, and was paid {paid}."
     if competition.ending or competition.deadline is None:
         return f"{capitalize(project.obstacle)}."
-    if project.is_class and not prize:
-        return "There is no prize: entries are ranked on the hidden test set."
     rule = prize.rule if prize else f"The best entry that beats the baseline wins {_show_reward(project)}."
+    if project.is_class:
+        rule = f"Entries are ranked by their {metric.name} on the hidden test set."
     return f"{rule} {capitalize(project.obstacle)}." if project.obstacle else rule
 
 
@@ -109,10 +110,10 @@ def describe_promise(project: Project, release: Release) -> str:
         return ""
     if not competition.has_check or competition.cancel_until is None:
         return describe_weaker_rules(release)
-    if competition.claims_until:
-        return "This competition cannot be called off any more."
     if project.is_class:
         return ""
+    if competition.claims_until:
+        return "This competition cannot be called off any more."
     guaranteed = format_token_amount(competition.guaranteed, project.token, project.unit)
     return describe_guarantee(
         guaranteed if int(competition.guaranteed) else None, format_utc_time(competition.cancel_until)
@@ -141,19 +142,8 @@ def describe_test_data(project: Project) -> str:
                 f"Public. Each submission is scored on {samples} from the {measure.rows:,} rows that anyone can "
                 "download. Contributors can memorize them, so a good score does not prove that a model generalizes."
             )
-        case DataSource.HIDDEN if project.entry is PREDICTIONS:
-            is_released = project.competition and project.competition.test_set_digest
-            state = "were hidden until registration had closed" if is_released else "are known only to the owner"
-            return f"The inputs are public. The labels of the {measure.test_rows:,} test rows {state}."
-        case DataSource.HIDDEN if project.competition and project.competition.test_set_digest:
-            return (
-                f"Hidden until registration had closed. The owner has since released the {measure.test_rows:,} test "
-                "rows. Only models that were registered before that count."
-            )
         case DataSource.HIDDEN:
-            release_from = project.competition.release_from if project.competition else None
-            until = f"{format_utc_time(release_from)} at the earliest" if release_from else "registration has closed"
-            return f"Hidden until {until}. Only the owner has the {measure.test_rows:,} test rows."
+            return _describe_test_set(project, measure)
         case DataSource.GATE:
             return (
                 "Named for each submission by the project's gate, a contract that the owner chose. This portal cannot "
@@ -164,6 +154,25 @@ def describe_test_data(project: Project) -> str:
                 "Unknown: the owner's Python code decides how it uses data.safetensors. Contributors can download and "
                 "memorize that file, so read the evaluator before you trust a score."
             )
+
+
+def _describe_test_set(project: Project, measure: Measure) -> str:
+    keeper = project.about.released_by if project.about else ""
+    is_released = project.competition and project.competition.test_set_digest
+    if keeper:
+        state = "are public now" if is_released else "are hidden from entrants"
+        return f"The labels of the {measure.test_rows:,} test rows {state}. {describe_keeper(keeper)}"
+    if project.entry is PREDICTIONS:
+        state = "were hidden until registration had closed" if is_released else "are known only to the owner"
+        return f"The inputs are public. The labels of the {measure.test_rows:,} test rows {state}."
+    if is_released:
+        return (
+            f"Hidden until registration had closed. The owner has since released the {measure.test_rows:,} test "
+            "rows. Only models that were registered before that count."
+        )
+    release_from = project.competition.release_from if project.competition else None
+    until = f"{format_utc_time(release_from)} at the earliest" if release_from else "registration has closed"
+    return f"Hidden until {until}. Only the owner has the {measure.test_rows:,} test rows."
 
 
 def describe_claim(claim: Claim, phase: str) -> str:

@@ -18,6 +18,7 @@ from services.portal.projection.reads.standings import (
     list_standings,
     paginate,
     read_board,
+    read_revoked,
 )
 from services.portal.schemas import Competition, Project, PublicStanding, Standing
 from zarathustra.chain.deployments.addresses import format_address
@@ -95,9 +96,15 @@ def count_ahead(rows: Sequence[Standing | PublicStanding], baseline: int | None)
 async def find_entries(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     project = await queries.find_project(connection, asked.get_number("project"))
     account, board = Address(asked.get_bytes("account", 20)), await read_board(connection, project.project_id)
+    address = format_address(account)
+    rows: Sequence[Standing | PublicStanding] = await list_standings(connection, project)
+    rows = rows or await list_public_standings(connection, project)
     return {
         "project": project,
-        "address": format_address(account),
+        "address": address,
+        "is_revoked": address in await read_revoked(connection, project.project_id),
+        "place": next((row.place for row in rows if row.account == address), None),
+        "entrants": len(rows),
         "entries": paginate(await list_entries(connection, project, account), asked.part),
         "baseline": board and board.baseline,
     }

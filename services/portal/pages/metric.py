@@ -6,7 +6,7 @@ from typing import Final
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.formats.measures import ONE, format_number
+from zarathustra.formats.measures import ONE, convert_gain, format_number
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.responses import Baseline
 
@@ -49,7 +49,7 @@ class Metric:
 
     def gain(self, gain: int | None) -> str:
         """Format the difference between two scores. An improvement is positive, even if lower values are better."""
-        return "–" if gain is None else format_significant(abs(self.factor) * gain / ONE, trim=True)
+        return "–" if gain is None else format_significant(convert_gain(gain, self.factor), trim=True)
 
     def score(self, score: int | None) -> str:
         """Format a score with the metric's name, such as "RMSE 548.2"."""

@@ -21,6 +21,7 @@ from services.portal.projection.reads.clock import read_clock
 from services.portal.projection.reads.leaderboard import count_entrants, read_usages
 from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.standings import read_revoked
 from services.portal.projection.reads.updates import list_updates
 from services.portal.schemas import Project, Submission, Terms
 from services.portal.write_ups import read_write_up
@@ -59,6 +60,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     form = await queries.read_parameters_form(connection, project.project_id)
     champions = await queries.list_champions(connection, project.project_id)
     model = (await read_usages(connection, project, champions[-1:])).get(project.champion_index or 0)
+    revoked = await read_revoked(connection, project.project_id)
     size = model.size if model else form.parameters * SMALLEST_WEIGHT_BYTES if form else 0
     return {
         "project": project,
@@ -70,7 +72,9 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "is_exportable": size <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
-        "entrants": await count_entrants(connection, project.project_id) if project.competition else None,
+        "entrants": await count_entrants(connection, project.project_id) - len(revoked)
+        if project.competition
+        else None,
         "record": await read_owner_record(connection, project.owner) if project.competition else None,
         "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,
         "plots": await _build_plots(connection, project, champions),

@@ -18,6 +18,7 @@ from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.kinds.predictions.description import PROMISE
+from zarathustra.kinds.registry import find_guide
 from zarathustra.starter_kit.prize import OWN_ENTRY
 
 HERE: Final = Path(__file__).parent
@@ -65,6 +66,7 @@ class Renderer:
             contest_of=get_contest_folder,
             entry_parts=lambda project: self._templates.get_template(f"entry_kinds/{project.entry.noun}.html").module,
             counting_of=formatting.describe_default_entries,
+            guide_of=lambda project: find_guide(project.data_files.attachments if project.data_files else ()),
             metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
@@ -83,7 +85,9 @@ class Renderer:
 
     def render(self, template: str, **values: Any) -> bytes:
         """Render a template to UTF-8 bytes. A page about a `project` prefers the template in its contest's folder."""
-        own = [f"{get_contest_folder(values['project'])}/{template}"] if "project" in values else []
+        project = values.get("project")
+        folders = ["class"] * project.is_class + [get_contest_folder(project)] if project else []
+        own = [f"{folder}/{template}" for folder in folders]
         return self._templates.select_template([*own, template]).render(values).encode()
 
 

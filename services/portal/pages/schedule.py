@@ -26,10 +26,11 @@ def list_dates(competition: Competition, is_class: bool = False) -> list[Date]:
     """Return the dates of a competition that are known so far, in order."""
     is_awaited = competition.phase in (Phase.REGISTRATION.name, Phase.AWAITING_TEST_SET.name)
     claim = f"Entrants: unless a relayer holds your entry, run `{RESUME}` and leave it running."
-    claim += "" if is_class else " Only an entry that is claimed in time can win."
-    release = "Owner: release the test set by now, or the competition ends without a winner."
+    claim = "See the leaderboard." if is_class else f"{claim} Only an entry that is claimed in time can win."
+    release = "Host: release the test set by now, or the competition ends without a result."
+    closes = "Submissions close" if is_class else "Registration closes"
     dates = (
-        ("Registration closes", competition.deadline, Phase.REGISTRATION, "Register your entry by now."),
+        (closes, competition.deadline, Phase.REGISTRATION, "Register your entry by now."),
         ("Test set from", competition.release_from, Phase.AWAITING_TEST_SET, claim),
         ("Test set due", competition.release_until if is_awaited else None, Phase.AWAITING_TEST_SET, release),
         ("Ranking ends" if is_class else "Claims close", competition.claims_until, Phase.CLAIMS, claim),
@@ -47,12 +48,15 @@ def find_next_date(competition: Competition, now: datetime | None, is_class: boo
 def write_calendar(project: Project, competition: Competition, url: str) -> bytes:
     """Return an iCalendar file with a competition's dates, each with a reminder a day before. `url` is its page."""
     lines = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Zarathustra//Portal//EN"]
+    deadline, original = competition.deadline, competition.original_deadline
+    revision = int((deadline - original).total_seconds()) if deadline and original else 0
     for date in list_dates(competition, project.is_class):
         summary = _escape(f"{date.label}: {get_title(project)}")
         lines += [
             "BEGIN:VEVENT",
             f"UID:{_escape(url)}#{date.label.replace(' ', '-').lower()}",
             f"DTSTAMP:{project.created_at:{TIME_FORMAT}}",
+            f"SEQUENCE:{revision}",  # a calendar moves a known event only if this has grown
             f"DTSTART:{date.at:{TIME_FORMAT}}",
             f"SUMMARY:{summary}",
             f"DESCRIPTION:{_escape(f'{date.advice} {url}')}",

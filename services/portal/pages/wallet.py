@@ -26,8 +26,10 @@ from services.portal.schemas import DataSource, Project
 from services.portal.settings import Settings
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
+from zarathustra.core.errors import Invalid
 from zarathustra.core.events import ProjectCreated
 from zarathustra.core.project import PROJECTS_OF_MARKET
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 
@@ -56,10 +58,9 @@ class WalletPages:
         )
         return [
             web.get("/account", self.on_lookup),
-            web.get(
-                "/accounts/{account}", self._allow_uploads(account, self._list_account_upload_urls, has_parts=True)
-            ),
+            web.get("/accounts/{account}", self._allow_uploads(account, self._list_account_urls, has_parts=True)),
             web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_entry_urls)),
+            web.get("/projects/{project}/entries", self.on_entries_lookup),
             web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_upload_urls)),
             web.get("/host", self._build_page_handler("host.html", _load_no_values)),
         ]
@@ -69,6 +70,13 @@ class WalletPages:
         if address := request.query.get("address", "").strip():
             raise web.HTTPSeeOther(f"/accounts/{read_account_name(address)}")
         return await self._build_page_handler("connect.html", _load_no_values, options=("address",))(request)
+
+    async def on_entries_lookup(self, request: web.Request) -> web.Response:
+        """Redirect to the entries of the account whose address was typed, or ask who the visitor is."""
+        number = read_request(request, has_parts=False).get_number("project")
+        if address := request.query.get("address", "").strip():
+            raise web.HTTPSeeOther(f"/projects/{number}/entries/{read_account_name(address)}")
+        return await self._build_page_handler("my_entries.html", _load_competition)(request)
 
     def get_upload_url(self, project: Project) -> str:
         """Return the upload service for a project's models; empty if there is none.
@@ -163,9 +171,10 @@ class WalletPages:
             "bound": await queries.read_confidence_bound(connection, winner) if winner else None,
         }
 
-    async def _list_account_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
+    async def _list_account_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         account = f"0x{asked.get_bytes('account', 20).hex()}"
-        return [self.get_upload_url(project) for project in await list_pending_projects(connection, account)]
+        pending = await list_pending_projects(connection, account)
+        return [*map(self.get_upload_url, pending), *self.settings.public_rpc_urls]
 
     async def _list_entry_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         """Return the upload service, and the nodes from which a visitor without a wallet reads the chain."""
@@ -189,6 +198,13 @@ def find_origin(url: str) -> tuple[str, ...]:
 
 async def _load_no_values(_connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
     return {}
+
+
+async def _load_competition(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await _find_project(connection, asked)
+    if project.competition is None:
+        raise Invalid(Reason.NOT_FOUND, "the project is not a competition")
+    return {"project": project}
 
 
 async def _find_project(connection: AsyncConnection, asked: Question) -> Project:

@@ -270,6 +270,8 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
 
 def _build_release_action(project: Project, competition: Competition, duty: Duty) -> Action:
     text = "Entrants cannot score their entries until you release it."
+    if project.about and project.about.released_by:
+        text = "The relayer releases it for you. You only have to step in if it fails."
     if competition.checks:
         text = "Operators could not download the test set. Release it again."
     guaranteed = competition.guaranteed if int(competition.guaranteed) else None

@@ -39,7 +39,7 @@ ENDINGS: Final[Mapping[Ending, str]] = {
     Ending.ABANDONED: "the competition ended without a winner, because it could not go on",
     Ending.RANKED: "the competition is over, and its leaderboard has the final ranking",
 }
-RANKING: Final = "registration has closed, and relayers are ranking the entries"  # in place of a class's claims
+RANKING: Final = "registration has closed, and entries are being ranked"  # in place of a class's claims
 # These phases end only with an event.
 _LASTING: Final = (Phase.CHECKING, Phase.VERIFICATION, Phase.WON, Phase.NO_WINNER)
 
@@ -67,7 +67,8 @@ def _apply_owner_event(old: Competition, fact: events.Fact, time_s: int) -> Comp
             return replace(old, slots=fact.slots)
         case events.DeadlineExtended():
             extended = replace(old, deadline=to_date(fact.deadline), release_from=to_date(fact.release_from))
-            return replace(extended, release_until=to_date(fact.release_until))
+            original = old.original_deadline or old.deadline
+            return replace(extended, release_until=to_date(fact.release_until), original_deadline=original)
         case events.CheckStarted():
             released = _release(old, fact.data, time_s)
             return replace(released, phase=Phase.CHECKING.name, checks=fact.index, check_outcome=None)

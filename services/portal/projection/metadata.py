@@ -22,6 +22,7 @@ def build_about(found: Metadata) -> About:
         baseline_score=found.baseline_score,
         margin=found.margin,
         release_key=found.release_key,
+        released_by=found.released_by,
         counts_best=found.counts_best,
         announcement_cid=found.announcement_cid,
     )

@@ -329,7 +329,7 @@ export function explain(error) {
   if (isRejection(error)) return "You rejected the request in your wallet, so it was not sent.";
   if (find((cause) => cause instanceof InsufficientFundsError)) return "Your account has too little ETH for this.";
   if (find((cause) => cause instanceof HttpRequestError)) {
-    return "The network's Ethereum node does not respond to this browser. Try again, or use the command line.";
+    return "The network's node does not respond to this browser. Try again, or use the command line.";
   }
   if (find((cause) => cause instanceof ContractFunctionZeroDataError)) {
     return "Your wallet's node does not have this network's contracts. Check the RPC URL in your wallet.";

@@ -81,7 +81,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
 
   const commitments = [...new Set([entry.commitment, ...leaver.holders.values()])];
   const informed = [...new Set([board ?? [], ...leaver.holders.keys()].flat())];
-  const note = { commitments, fileHash: placement ? keccak256(publicPredictions) : zeroHash, text: options.note };
+  const note = { commitments, fileHash: placement ? keccak256(publicPredictions) : zeroHash, text: options.getNote(entry.commitment) };
   await tellAll(informed, (relayer) => postNote(relayer, project, note)).catch(warnOf("Your list of entries lacks this note and score"));
   if (options.name) await tellAll(informed, (relayer) => relayer.setName(options.name)).catch(warnOf("Your name is not set"));
   if (payee && !project.market.hasPayerClaims) {
@@ -110,7 +110,7 @@ export async function resendEntry(session, key, { model }, options) {
   const { wallet } = session;
   const project = await wallet.fetchProject(options.project);
   // Only the chain's word counts here: before the deadline, a relayer could register a copy.
-  if ((await project.market.holdout.read("competitionOf", project.id)).phase !== CLAIMS) throw new Error("Claims are not open.");
+  if ((await project.market.holdout.read("competitionOf", project.id)).phase !== CLAIMS) throw new Error("It is too late to send an entry again.");
   const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
   const salt = deriveSalt(key, wallet.chainId, project.market.address, project.id, cid);
   const copies = relayers.flatMap((relayer) => {

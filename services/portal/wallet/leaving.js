@@ -64,7 +64,7 @@ export class Leaver {
     if (hasEntries) await sendPicks(relayer, project, this.picks);
     const { state, detail, replaced, is_dropped: isDropped } = await this.#upload(relayer, entry);
     if (!hasEntries) await sendPicks(relayer, project, this.picks);
-    if (state !== "held" && (this.isInvited || !isDropped)) throw new Error(`A relayer will not claim with your entry: ${detail || state}.`);
+    if (state !== "held" && (this.isInvited || !isDropped)) throw new Error(`A relayer will not use your entry: ${detail || state}.`);
     if (payee) await this.#sendPayee(relayer);
     this.holders.set(relayer, entry.commitment);
     this.isKept ||= !isDropped;

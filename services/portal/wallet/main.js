@@ -1,13 +1,15 @@
 // Entry point of the wallet pages. A button or form with `data-action` runs that action, with its other data attributes
 // and its fields as options. Handlers are on the document, because live updates replace parts of the page.
-import { downloadBackup, findAccount, restoreAccount, signOut } from "./account.js";
-import { connect, reconnect, shorten } from "./chain.js";
-import { runInDialog } from "./dialog.js";
+import { downloadBackup, findAccount, listLinkAccounts, restoreAccount, setVisitor, signOut, signOutOfClasses } from "./account.js";
+import { connect, connectWithKey, explain, reconnect, shorten } from "./chain.js";
+import { create, runInDialog } from "./dialog.js";
 import { enter, register } from "./entering.js";
+import { isJoinLink, openJoinLink } from "./join_links.js";
 import * as owner from "./owner.js";
 import { fetchStakeCredit, withdraw } from "./payments.js";
 import { setName, withdrawForFree } from "./relayer.js";
 import * as submissions from "./submissions.js";
+import { hasStorage } from "./tickets.js";
 import { UploadForm } from "./upload_form.js";
 
 export { computeCid, validateModelFile, validateParameters } from "./parameters.js"; // tests compare them with Python's
@@ -36,7 +38,8 @@ const ACTIONS = {
   close: owner.close,
   withdraw_escrow: owner.withdrawEscrow,
 };
-const ACCOUNT_ACTIONS = { backup: downloadBackup, restore: restoreAccount, sign_out: signOut };
+const ACCOUNT_ACTIONS = { backup: downloadBackup, restore: restoreAccount, sign_out: signOut, leave: signOutOfClasses };
+const SIGNED_ACTIONS = ["set_name", "withdraw_for_free"]; // they send no transaction, so they need no wallet
 
 const find = (id) => document.getElementById(id);
 const page = find("wallet-dialog").dataset;
@@ -48,6 +51,8 @@ let provider;
 function run(element, title, fields = {}) {
   const { action, ...options } = element.dataset;
   return runInDialog(title, async (dialog) => {
+    const key = SIGNED_ACTIONS.includes(action) && findPageKey();
+    if (key) return ACTIONS[action]({ wallet: connectWithKey(key, network), dialog }, options);
     provider ??= await chooseProvider(dialog);
     const wallet = await connect(provider, network); // each time: the account or chain may have changed
     showAccount(wallet);
@@ -60,6 +65,11 @@ function run(element, title, fields = {}) {
     if (action === "top_up") element.reset();
     return result;
   });
+}
+
+// Return the key of the account that this page is about, if the browser holds it.
+function findPageKey() {
+  return hasStorage() && [findAccount(), ...listLinkAccounts()].find((one) => one?.address === page.account)?.key;
 }
 
 function chooseProvider(dialog) {
@@ -82,14 +92,35 @@ function showAccount(wallet) {
   const link = find("wallet-account");
   Object.assign(link, { hidden: false, href: accountUrl(wallet), textContent: `Connected: ${shorten(wallet.account)}` });
   find("wallet-connect").hidden = true;
+  if (hasStorage() && !findAccount()) setVisitor(wallet.account.toLowerCase());
 }
 
 // Show the account whose secret this browser holds.
 function showBrowserAccount() {
-  const [section, address] = [find("browser-account"), findAccount()?.address];
-  for (const part of section.querySelectorAll("[data-if]")) part.hidden = part.dataset.if !== (address ? "present" : "absent");
-  if (address) Object.assign(section.querySelector("a"), { href: `/accounts/${address}`, textContent: shorten(address) });
+  const [section, { address, joinCode } = {}] = [find("browser-account"), findAccount()];
+  const classes = joinCode || location.pathname === "/account" ? listLinkAccounts() : [];
+  const states = { linked: classes.length, unlinked: !joinCode, present: address && !joinCode, absent: !address && !classes.length };
+  for (const part of document.querySelectorAll("[data-if]")) part.hidden = !states[part.dataset.if];
+  const link = (one) => create("a", `My submissions in class ${one.projectId}`, { className: "button", href: `/projects/${one.projectId}/entries/${one.address}` });
+  find("classes").replaceChildren(...(joinCode ? [] : classes.map(link)));
+  if (states.present) {
+    Object.assign(section.querySelector("a"), { href: `/accounts/${address}`, textContent: shorten(address) });
+    setVisitor(address);
+  }
   uploadForm?.showAccount(address);
+}
+
+async function followJoinLink() {
+  const link = location.href;
+  if (!isJoinLink(link)) return;
+  history.replaceState(null, "", location.pathname); // a student may share the page's address, or the screen
+  const show = (className, textContent) => Object.assign(find("joined"), { className, textContent });
+  show("busy", "Checking your join link…");
+  await openJoinLink(link, network).then(
+    () => show("callout good", "Your join link has signed you in. Keep it to yourself, and open it again on any device."),
+    (error) => show("callout bad", explain(error)),
+  );
+  showBrowserAccount();
 }
 
 async function showStakeCredit(wallet) {
@@ -109,6 +140,7 @@ document.addEventListener("click", ({ target }) => {
   const button = target.closest("button[data-action]");
   if (button) run(button, button.textContent);
   const { accountAction } = target.dataset;
+  if (accountAction) find("joined")?.replaceChildren();
   if (accountAction) runInDialog(target.textContent, ACCOUNT_ACTIONS[accountAction]).then(showBrowserAccount);
 });
 document.addEventListener("submit", (event) => {
@@ -119,7 +151,12 @@ document.addEventListener("submit", (event) => {
 addEventListener("eip6963:announceProvider", ({ detail }) => providers.set(detail.info.name, detail.provider));
 dispatchEvent(new Event("eip6963:requestProvider"));
 if (find("wallet")) restoreConnection().catch(() => {}); // the user can still connect by hand, and then sees the error
+if (find("holder") && findPageKey()) [find("holder").parentNode.open, find("wallet").hidden] = [true, true];
+if (find("joined")) {
+  addEventListener("hashchange", followJoinLink);
+  followJoinLink();
+}
 if (find("browser-account")) {
-  addEventListener("storage", showBrowserAccount); // another tab has changed it
+  addEventListener("storage", ({ key }) => key?.startsWith("visitor") || showBrowserAccount()); // another tab has changed it
   showBrowserAccount();
 }

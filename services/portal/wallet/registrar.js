@@ -70,13 +70,13 @@ async function requireOwnCode({ account }, { id, market }, text) {
 
 // Use a join code for the account. The code's key stays in the browser.
 async function signAdmission(wallet, { id, market }, text) {
-  if (!text.trim()) throw new Error("This competition is by invitation: ask its host for a join code.");
+  if (!text.trim()) throw new Error("This competition is by invitation: open your join link, or ask its host for a join code.");
   const { projectId, key, hostSignature } = parseJoinCode(text);
   if (projectId !== Number(id)) throw new Error(`This join code is for project ${projectId}, not ${id}.`);
   const code = privateKeyToAccount(key);
   const user = await market.holdout.read("accountOf", id, code.address);
   if (![zeroAddress, wallet.account].includes(user)) {
-    throw new Error(`The account ${shorten(user)} has used this join code. Restore that account, or ask for a new code.`);
+    throw new Error(`The account ${shorten(user)} has used this join code. Restore that account, or ask the host for help.`);
   }
   const signature = await wallet.sign(buildTypedData("Join", { projectId: id, account: wallet.account }), market.holdout.address, code);
   return { code: code.address, host_signature: hostSignature, code_signature: signature };

@@ -92,12 +92,12 @@ export class Relayer {
   async waitFor(isDone) {
     for (let poll = 0; poll < MAX_POLLS; poll++) {
       if (await isDone()) return;
-      this.dialog.say("Waiting for the relayer's transaction…");
+      this.dialog.say("Waiting for the network to record it…");
       await sleep(POLL_MS);
       this.dialog.throwIfClosed();
     }
     const alternative = this.wallet.hasOwnKey ? "" : ", or pay the network fee yourself";
-    throw new Error(`The relayer has not sent the transaction yet. Try again later${alternative}.`);
+    throw new Error(`The relayer has not recorded it yet. Try again later${alternative}.`);
   }
 
   sendPrizeTo(project, to) {
@@ -156,7 +156,7 @@ export async function withdrawForFree(session, options) {
   const credit = await fetchCredit();
   if (!credit) throw new Error("There is nothing left to withdraw.");
   const amount = project.currency.format(credit);
-  const details = { text: `A relayer sends ${amount}, and pays the network fee.`, value: wallet.account, button: "Withdraw" };
+  const details = { text: `A relayer sends ${amount}, and pays the network fee.`, value: wallet.hasOwnKey ? "" : wallet.account, button: "Withdraw" };
   const to = await dialog.askForText("Send to", details, parseRecipient);
   const [isSent, errors] = [async () => (await fetchCredit()) < credit, []];
   const request = async (url) => {
@@ -186,5 +186,5 @@ export async function setName(session, options) {
     await relayer.setName(name);
     return name;
   });
-  return { text: `${name ? `Your name is now ${name}` : "Your name is removed"}. The portal shows that within a minute.` };
+  return { text: `${name ? `Your name is now ${name}` : "Your name is removed"}. The website shows that within a minute.` };
 }

@@ -21,7 +21,7 @@ export function formatSecret(key) {
 }
 
 export function containsSecret(text) {
-  return new RegExp(`${PREFIX}[0-9a-f]{32}`, "i").test(text);
+  return new RegExp(`${PREFIX}[0-9a-f]{32}|join-\\d+-[a-z2-7]{32}`, "i").test(text);
 }
 
 // Return the key in a secret, or in a backup file's text.

@@ -106,6 +106,14 @@ export function openStorage() {
   }
 }
 
+export function hasStorage() {
+  try {
+    return Boolean(localStorage);
+  } catch {
+    return false;
+  }
+}
+
 function encode(ticket) {
   return `${JSON.stringify(ticket, null, 2)}\n`;
 }

@@ -1,8 +1,10 @@
 // The form that takes a CSV file of predictions without a wallet (templates/competition/upload.html).
 import { findAccount, findOrCreateAccount } from "./account.js";
+import { unpack } from "./archives.js";
 import { connectWithKey, explain } from "./chain.js";
 import { create } from "./dialog.js";
 import { enterForFree, pickEntry, resendEntry } from "./free_entry.js";
+import { isJoinLink, openJoinLink } from "./join_links.js";
 import { encodeLookup } from "./lookup.js";
 import { parseRecipient } from "./payments.js";
 import { IdIndex, readPredictions } from "./predictions.js";
@@ -13,6 +15,7 @@ import { openStorage } from "./tickets.js";
 import { readBytes } from "./uploads.js";
 
 const MAX_FILE_MIB = 200; // a tab needs about ten times as much memory
+const MAX_NOTE = 200;
 const REFRESH_MS = 5_000;
 const NOT_SCORED = "This entry does not count, because it could not be scored. Your earlier entries still count. Submit it again later, or pick it.";
 const NOT_COUNTED =
@@ -72,7 +75,7 @@ export class UploadForm {
 
   async #resend(file, status) {
     const { key } = findAccount() ?? {};
-    if (!key) throw new Error("This browser has no account. Restore the one that you entered with.");
+    if (!key) throw new Error("This browser has no account. Open your join link, or restore the account that you entered with.");
     await resendEntry({ wallet: connectWithKey(key, this.network), dialog: status }, key, await this.#convert(file, status), this.#rule);
     return ["good", "A relayer has this entry. Check in a few minutes that your list shows its score on the test set."];
   }
@@ -107,15 +110,21 @@ export class UploadForm {
   }
 
   async #enter(fields, status) {
-    if (containsSecret(fields.note)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
+    if (containsSecret(fields.note + fields.predictions.name)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
     const named = fields.payee && this.#parsePayee(fields.payee.trim(), status);
     const files = await this.#convert(fields.predictions, status);
-    const { key, address } = findOrCreateAccount();
-    const payee = named === "" ? address : named; // the field is optional on a private network, and absent in a class
-    if (!this.address) this.onNewAccount();
+    if (this.form.dataset.isClass && isJoinLink(fields.joinCode)) await openJoinLink(fields.joinCode, this.network);
+    const { key, address, joinCode = fields.joinCode?.split("#").at(-1) } = findOrCreateAccount();
+    const payee = named === "" && this.form.dataset.paysAccount ? address : named; // a class has no such field
+    if (address !== this.address) {
+      this.address = undefined; // keeps the form as it is
+      this.onNewAccount();
+    }
     const { releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
-    const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, note, joinCode: fields.joinCode };
+    // Submitting a file again must not erase its note.
+    const getNote = (commitment) => (!note && document.querySelector(`[data-note-of="${commitment}"]`)?.textContent) || addFileName(note, fields.predictions);
+    const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, getNote, joinCode };
     const { counts, isProvisional, needsScore } = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
     if (payee) openStorage().setItem(`payee-${address}`, payee);
     return counts ? ["good", describeResult(payee, address, isProvisional)] : ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
@@ -136,7 +145,7 @@ export class UploadForm {
       throw new Error(`${file.name} has changed or moved. Choose it again.`);
     });
     try {
-      return encodeLookup(template, readPredictions(content, template, index, (text) => status.warn(text)));
+      return encodeLookup(template, readPredictions(await unpack(content, MAX_FILE_MIB << 20), template, index, (text) => status.warn(text)));
     } catch (error) {
       this.form.elements.predictions.value = ""; // a browser cannot read the corrected file until it is chosen again
       throw new Error(`${file.name}: ${error.message}\nThis competition takes a table with ${template.columns}. Nothing was submitted.`);
@@ -162,27 +171,36 @@ export class UploadForm {
     if (!response?.ok) return;
     const section = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("entries");
     if (address !== this.address) return;
+    section.classList.add("mine");
     for (const button of section.querySelectorAll("[data-pick]")) button.hidden = false;
     if (section.innerHTML !== this.#shownEntries) find("own-entries").replaceChildren(section);
     [this.#shownEntries, find("own-entries").hidden] = [section.innerHTML, false];
   }
 }
 
+// The note carries the file's name to the entrant's other devices. A long note shortens the name.
+function addFileName(note, { name }) {
+  const letters = [...name.replace(/[\p{C}\p{Z}]+/gu, " ")].slice(0, Math.max(0, MAX_NOTE - note.length - 2));
+  return [letters.join("").trim(), note].filter(Boolean).join(": ");
+}
+
 function describeResult(payee, account, isProvisional) {
   const duties = [
-    isProvisional && "The deadline is near, and a block is final only after 20 minutes. Check then that your entry still counts.",
+    isProvisional && "The deadline is near, so check in 20 minutes that your entry still counts.",
     payee?.toLowerCase() === account && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
+    payee === "" && "Unless you name a wallet with any of your entries, a prize goes to this browser's account. Download its backup, and collect the prize under Account.",
   ].filter(Boolean);
+  const condition = payee === undefined ? "" : ", as long as one of its relayers is honest and keeps running";
   const prize = payee ? ` If it wins, the prize goes to ${payee}.` : "";
-  return [`Your entry counts${duties.length ? "" : ", and you do not have to come back, as long as one of its relayers is honest and keeps running"}.${prize}`, ...duties].join(" ");
+  return [`Your entry counts${duties.length ? "" : `, and you do not have to come back${condition}`}.${prize}`, ...duties].join(" ");
 }
 
 // Shows one submission's progress and result. It stands in for the wallet's dialog, but cannot be closed halfway.
 class Status {
   #warnings = new Set();
 
-  constructor({ metric, factor, shuffled }) {
-    Object.assign(this, { metric, factor: Number(factor), shuffled });
+  constructor({ metric, factor, shuffled, isClass }) {
+    Object.assign(this, { metric, factor: Number(factor), shuffled, isClass });
     for (const name of ["place", "score", "warnings"]) find(`upload-${name}`).replaceChildren();
     find("upload-status").hidden = false;
     this.say("Checking the file…");
@@ -192,7 +210,7 @@ class Status {
   throwIfClosed() {}
 
   say(text) {
-    Object.assign(find("upload-text"), { className: "busy", textContent: `${text} Keep this page open.` });
+    Object.assign(find("upload-text"), { className: "busy", textContent: `${this.#reword(text)} Keep this page open.` });
   }
 
   startUpload() {
@@ -201,7 +219,7 @@ class Status {
   }
 
   warn(text) {
-    const items = [...this.#warnings.add(text)].map((one) => create("p", one, { className: "callout warn" }));
+    const items = [...this.#warnings.add(this.#reword(text))].map((one) => create("p", one, { className: "callout warn" }));
     find("upload-warnings").replaceChildren(...items);
   }
 
@@ -222,7 +240,12 @@ class Status {
   }
 
   finish(tone, text) {
-    Object.assign(find("upload-text"), { className: `callout ${tone}`, textContent: text });
+    Object.assign(find("upload-text"), { className: `callout ${tone}`, textContent: this.#reword(text) });
+  }
+
+  // A class's pages call the relayer a scoring server. Some of these messages are the relayer's own.
+  #reword(text) {
+    return this.isClass ? text.replace(/(?<= )relayer/g, "scoring server") : text;
   }
 
   // Four significant digits, but no decimals that are finer than the leaderboard's rounding step.

@@ -1,6 +1,7 @@
 // Runs functions of the portal's script. Reads a JSON list of calls, and prints each one's result or error.
 import { json } from "node:stream/consumers";
 
+import { unpack } from "../../../services/portal/wallet/archives.js";
 import { selectCounting } from "../../../services/portal/wallet/counting.js";
 import * as gas from "../../../services/portal/wallet/gas.js";
 import { encodeLookup } from "../../../services/portal/wallet/lookup.js";
@@ -11,6 +12,7 @@ const toHex = (bytes) => Buffer.from(bytes).toString("hex");
 const functions = {
   ...secrets,
   selectCounting,
+  unpack: async (file) => toHex(await unpack(Buffer.from(file, "hex"), 1 << 20)),
   getGasLimits: () => gas,
   encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
   convert(template, sample, file) {
@@ -21,12 +23,13 @@ const functions = {
   },
 };
 
-function call([name, ...values]) {
+async function call([name, ...values]) {
   try {
-    return functions[name](...values);
+    return await functions[name](...values);
   } catch (error) {
     return { error: error.message };
   }
 }
 
-console.log(JSON.stringify((await json(process.stdin)).map(call), (_, value) => (typeof value === "bigint" ? Number(value) : value)));
+const results = await Promise.all((await json(process.stdin)).map(call));
+console.log(JSON.stringify(results, (_, value) => (typeof value === "bigint" ? Number(value) : value)));

@@ -6,11 +6,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from playwright.async_api import expect
+from playwright.async_api import Page
 
 from tests.kit.chain.competition import Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
-from tests.kit.portal.browser import DEADLINE_MS, open_tab
+from tests.kit.portal.browser import open_tab
 from tests.kit.portal.live import Wallet, open_live_site
 from tests.kit.portal.visitor import Visitor
 from tests.kit.relayer import RunningRelayer, run_relayer
@@ -37,18 +37,22 @@ class UploadScene:
 
     async def submit(self, text: str, **fields: str) -> str:
         """Drop a file on the page, submit it with these fields, and return the result's text."""
-        tab = self.visitor.tab
-        await tab.evaluate(DROP, text)
-        for name, value in fields.items():
-            await tab.fill(f"#upload [name={name}]", value)
-        await self.visitor.press("Submit predictions")
-        await expect(tab.locator("#upload-text.callout")).to_be_visible(timeout=DEADLINE_MS)
-        return await tab.inner_text("#upload-status")
+        await self.visitor.tab.evaluate(DROP, text)
+        return await submit_form(self.visitor.tab, **fields)
 
     async def download(self, label: str) -> Path:
         async with self.visitor.tab.expect_download() as started:
             await self.visitor.tab.get_by_text(label, exact=True).click()
         return await (await started.value).path()
+
+
+async def submit_form(tab: Page, **fields: str) -> str:
+    """Submit the chosen file with these fields, and return the result's text."""
+    for name, value in fields.items():
+        await tab.fill(f"#upload [name={name}]", value)
+    await tab.get_by_role("button", name="Submit predictions").click()
+    await tab.locator("#upload-text.callout").wait_for()
+    return await tab.inner_text("#upload-status")
 
 
 @asynccontextmanager

@@ -1,4 +1,4 @@
-// Optional enhancements: live updates, relative times and copy buttons. Every page works without them.
+// Optional enhancements: live updates, relative times, copy buttons and the visitor's own rows. Every page works without them.
 "use strict";
 
 const main = document.getElementById("main");
@@ -72,7 +72,26 @@ function followHolder(section) {
   check();
 }
 
+// wallet/account.js stores the visitor's address, so that pages are the same for everybody and can be cached.
+function findVisitor() {
+  try {
+    return localStorage.getItem(`visitor${location.pathname.split("/")[2]}`) || localStorage.getItem("visitor");
+  } catch {
+    return null; // the browser blocks site data
+  }
+}
+
+function markVisitor() {
+  const [address, tab] = [findVisitor(), main.querySelector('.tabs [href*="/entries"]')];
+  for (const part of main.querySelectorAll("[data-entrant]")) part.classList.toggle("mine", part.dataset.entrant === address);
+  if (!tab) return;
+  tab.pathname = tab.pathname.replace(/entries.*/, address ? `entries/${address}` : "entries");
+  if (address && location.pathname.endsWith("/entries")) location.replace(tab.href);
+  if (tab.pathname === location.pathname) for (const one of tab.parentNode.children) one.ariaCurrent = one === tab ? "page" : null;
+}
+
 function decorate() {
+  markVisitor();
   tellAges();
   offerCopies();
 }
@@ -116,5 +135,6 @@ function follow(project) {
 let parts = [...main.querySelectorAll("[id]")].map((part) => ({ id: part.id, html: part.innerHTML }));
 decorate();
 main.querySelectorAll(".holder").forEach(followHolder);
+for (const event of ["storage", "visitor"]) addEventListener(event, markVisitor);
 setInterval(tellAges, 30_000);
 if ("live" in main.dataset) follow(main.dataset.live);

@@ -7,7 +7,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.entrants import read_latest
 from services.portal.projection.history import read_events
-from services.portal.projection.reads.standings import HISTORY_PATH, read_board, read_reports
+from services.portal.projection.reads.standings import HISTORY_PATH, read_board, read_reports, read_revoked
 from services.portal.projection.tables import facts
 from services.portal.schemas import Project
 from zarathustra.chain.deployments.addresses import format_address
@@ -25,6 +25,8 @@ async def list_entries(connection: AsyncConnection, project: Project, account: A
     """Return an account's entries, the newest first. Raises Invalid(NOT_FOUND) if the project is no competition."""
     if project.competition is None:
         raise Invalid(Reason.NOT_FOUND, "the project is not a competition, so it has submissions instead of entries")
+    if format_address(account) in await read_revoked(connection, project.project_id):
+        return ()
     histories = await read_reports(connection, HISTORY_PATH.format(project.project_id), History)
     rows = [row for history in histories for row in history.rows if row.account == account]
     if all(row.public_score is None for row in rows) and (board := await read_board(connection, project.project_id)):

@@ -17,6 +17,7 @@ from zarathustra.core.project import ProjectStatus
 
 MAX_OFFERS: Final = 500  # anyone can publish projects, so only this many with the highest rewards are loaded
 NOTHING: Final = "0" * AMOUNT_DIGITS
+HAS_CONTEST: Final = or_(projects.c.reward > NOTHING, projects.c.host.is_not(None))  # a class has no reward
 
 
 @dataclass(frozen=True)
@@ -49,28 +50,26 @@ def find_kind(project: Project) -> str | None:
 async def list_offers(connection: AsyncConnection, wish: ProjectFilter, part: Part) -> Page[Project]:
     """List the matching projects that can be won: those that pay in ETH first, and then by highest reward."""
     (start,) = part.parse(1) or (0,)
-    found = [project for project in await read_open(connection) if wish.fits(project) and not project.obstacle]
+    found = [project for project in await read_open(connection) if wish.fits(project) and int(project.reward)]
     end = start + part.limit
     return Page(tuple(found[start:end]), str(end) if end < len(found) else None)
 
 
 async def read_open(connection: AsyncConnection) -> Sequence[Project]:
-    """Load up to MAX_OFFERS projects that accept submissions and can pay a winner, by token and highest reward."""
+    """Load up to MAX_OFFERS open projects that can pay a winner or are competitions, by token and highest reward."""
     newest = select(func.coalesce(state.c.block_number, 0)).scalar_subquery()
     order = (projects.c.token != COIN, projects.c.token, projects.c.reward.desc(), projects.c.project_id.desc())
     query = select_projects().where(
-        projects.c.status == ProjectStatus.OPEN.name, projects.c.reward > NOTHING, projects.c.open_until > newest
+        projects.c.status == ProjectStatus.OPEN.name, HAS_CONTEST, projects.c.open_until > newest
     )
     rows = (await connection.execute(query.where(IS_SHOWN).order_by(*order).limit(MAX_OFFERS))).mappings()
     return [read_project(row) for row in rows]
 
 
 async def list_others(connection: AsyncConnection, limit: int) -> Sequence[Project]:
-    """List the projects that accept no submissions or cannot pay a reward, the newest first."""
+    """List the projects that `read_open` leaves out, the newest first."""
     newest = select(func.coalesce(state.c.block_number, 0)).scalar_subquery()
-    is_over = or_(
-        projects.c.status != ProjectStatus.OPEN.name, projects.c.reward == NOTHING, projects.c.open_until <= newest
-    )
+    is_over = or_(projects.c.status != ProjectStatus.OPEN.name, ~HAS_CONTEST, projects.c.open_until <= newest)
     rows = await connection.execute(
         select_projects().where(IS_SHOWN, is_over).order_by(projects.c.project_id.desc()).limit(limit)
     )

@@ -214,7 +214,7 @@ async def _read_leaders(
     rows = await connection.execute(query.order_by(submissions.c.score.desc(), submissions.c.index).limit(limit))
     found = [(msgspec.json.decode(row.document, type=Submission), row.is_copy) for row in rows]
     return [
-        LeaderboardRow(place, one.index == project.champion_index, one, is_copy)
+        LeaderboardRow(place, one.index == project.champion_index, one, is_copy, project.to_value(one.challenger_score))
         for place, (one, is_copy) in enumerate(found, start=rank)
     ]
 

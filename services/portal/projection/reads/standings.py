@@ -1,6 +1,7 @@
 """Queries behind a competition's two leaderboards, which combine the chain's results with relayers' stored reports."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any, Final, TypeVar
 
@@ -8,12 +9,14 @@ import msgspec
 from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
+from services.portal.projection.history import read_events
 from services.portal.projection.reads.leaderboard import count_models, list_best_claims, list_failed_claims
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.standings import ChainResults, build_public_standings, build_standings
-from services.portal.projection.tables import relayed, submissions
+from services.portal.projection.tables import facts, relayed, submissions
 from services.portal.schemas import Page, Project, PublicStanding, Standing, Submission
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.events import EntrantJoined
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import Board, Evidence, Ranking
 
@@ -22,6 +25,7 @@ T = TypeVar("T")
 BOARD_PATH: Final = "projects/{}/leaderboard"
 HISTORY_PATH: Final = "projects/{}/history"
 RANKING_PATH: Final = "projects/{}/ranking"
+REVOKED_PATH: Final = "projects/{}/revocations"
 MAX_ENTRANTS: Final = 10_000  # anyone can register a model for any address, for the price of gas
 MAX_CLAIMS: Final = 2_000
 MAX_DECODED: Final = 32  # cached reports, each up to a few megabytes
@@ -29,13 +33,26 @@ MAX_DECODED: Final = 32  # cached reports, each up to a few megabytes
 
 async def read_board(connection: AsyncConnection, project_id: int) -> Board | None:
     """Return a competition's public leaderboard, from the first relayer that keeps one."""
-    return next(iter(await read_reports(connection, BOARD_PATH.format(project_id), Board)), None)
+    board: Board | None = next(iter(await read_reports(connection, BOARD_PATH.format(project_id), Board)), None)
+    if board and (revoked := await read_revoked(connection, project_id)):  # that relayer may not know of them
+        return replace(board, rows=rank_board(row for row in board.rows if format_address(row.account) not in revoked))
+    return board
+
+
+async def read_revoked(connection: AsyncConnection, project_id: int) -> set[str]:
+    """Return the entrants whose join links the host has replaced. The chain still lists their entries."""
+    reports = await read_reports(connection, REVOKED_PATH.format(project_id), list[bytes])
+    if not (codes := {code for report in reports for code in report}):
+        return set()
+    is_join = (facts.c.project_id == project_id) & (facts.c.type == EntrantJoined.__name__)
+    joins = [one.fact for one in await read_events(connection, is_join)]
+    return {format_address(one.author) for one in joins if isinstance(one, EntrantJoined) and one.code in codes}
 
 
 async def list_public_standings(connection: AsyncConnection, project: Project) -> list[PublicStanding]:
     """Return the public leaderboard of a competition, followed by its other entrants."""
     board = await read_board(connection, project.project_id)
-    models = await count_models(connection, project.project_id, MAX_ENTRANTS)
+    models = await _count_valid_entries(connection, project.project_id)
     rows = board.rows if board else ()
     if project.competition and project.competition.slots:  # a relayer of 0.4.0 also scores uninvited accounts
         rows = rank_board(row for row in rows if format_address(row.account) in models)
@@ -50,7 +67,7 @@ async def list_standings(connection: AsyncConnection, project: Project) -> list[
     is_scored = submissions.c.is_claim & submissions.c.score.is_not(None) & ~submissions.c.is_overturned
     scored = select(submissions.c.document).where(submissions.c.project_id == number, is_scored)
     chain = ChainResults(
-        models=await count_models(connection, number, MAX_ENTRANTS),
+        models=await _count_valid_entries(connection, number),
         claims=[
             *await list_best_claims(connection, number, MAX_CLAIMS),
             *await list_failed_claims(connection, number, MAX_CLAIMS),
@@ -64,6 +81,12 @@ async def list_standings(connection: AsyncConnection, project: Project) -> list[
     if project.is_class:  # the ranking is its only result
         reports = [row for row in reports if row.evidence is not Evidence.SELF_REPORTED]
     return build_standings(chain, board.rows if board else (), reports)
+
+
+async def _count_valid_entries(connection: AsyncConnection, project_id: int) -> dict[str, int]:
+    revoked = await read_revoked(connection, project_id)
+    counts = await count_models(connection, project_id, MAX_ENTRANTS)
+    return {account: count for account, count in counts.items() if account not in revoked}
 
 
 def paginate(rows: Sequence[T], part: Part) -> Page[T]:

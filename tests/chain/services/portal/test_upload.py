@@ -33,6 +33,7 @@ from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.signing.account_secret import derive_salt, parse_secret
 from zarathustra.signing.ecdsa import compute_address, sign_digest
+from zarathustra.signing.join_codes import parse_join_code
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -131,8 +132,13 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
             return index + 1
 
         (invitation,) = await invite(replace(scene.contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 1)
-        await visitor.follow("Submit predictions")
-        assert "Your entry counts" in await scene.submit(predict(1).to_csv(), joinCode=invitation.code)
+        await visitor.open(link := f"/projects/1/enter#{invitation.code}")
+        assert "Your entry counts" in await scene.submit(predict(1).to_csv())
+        await visitor.open(link[:-1])
+        await visitor.sees("not a whole join code")
+        assert "open your join link" in await scene.submit(predict(5).to_csv())
+        await visitor.open(link)
+        await visitor.sees("has signed you in")
         assert "This entry does not count" in await scene.submit(predict(5).to_csv())
         await visitor.inspect("not counted")
         for path in ("encrypted", "choices"):
@@ -158,6 +164,11 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
             assert "Your entry counts" in await scene.submit(predict(6).to_csv())
         assert set(counting) == {4, 5}
         assert "This entry does not count" in await scene.submit(predict(0.01).to_csv())
+
+        code = parse_join_code(invitation.code).address
+        await scene.relayers[1].client.revoke(1, code, partial(sign_digest, ACCOUNTS[OWNER]))  # not the board's keeper
+        await visitor.site.wait_for("/v1/projects/1/public-leaderboard", '"items":[]')
+        await visitor.sees("its entries do not count")
 
 
 async def test_entry_survives_cuts_a_forgotten_wallet_and_a_key_that_does_not_fit(
@@ -242,5 +253,24 @@ async def test_student_joins_with_a_code_and_goes_on_from_a_backup(
         await visitor.tab.route(f"{scene.relayers[0].url}/**", lambda route: route.abort())
         result = await scene.submit(predict(0.4).to_csv())
         assert [
-            text for text in (DONE, "Only one relayer", "not on the public leaderboard") if text not in result
+            text for text in (DONE, "Only one scoring server", "not on the public leaderboard") if text not in result
         ] == []
+
+
+async def test_visitor_without_a_wallet_gets_a_score_and_collects_the_prize_later(
+    anvil: Anvil, market: TestMarket, tmp_path: Path
+) -> None:
+    draft = build(tmp_path, SOLUTION, metric="auc", prize="1 ETH")
+    async with open_upload_scene(market, anvil.url, tmp_path, draft, PRIZE_TERMS, 375) as scene:
+        visitor = scene.visitor
+        await visitor.inspect("Preview and all files")
+        await visitor.follow("Submit predictions")
+        assert "collect the prize under Account" in await scene.submit(predict(0.5).to_csv())
+        await release_with_real_check(scene.contest)
+        await let_the_relayer_win(scene.contest)
+        await visitor.follow("Account")
+        await visitor.follow("0x")
+        await visitor.press("Withdraw without gas")
+        await visitor.tab.get_by_label("Send to").fill(f"0x{WALLET.hex()}")
+        await visitor.finish("Withdraw", result="was sent to")
+        assert await fetch_balance(scene.contest, WALLET) >= PRIZE_TERMS.guaranteed

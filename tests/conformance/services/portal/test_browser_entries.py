@@ -8,9 +8,11 @@ import sys
 import warnings
 from collections.abc import Iterator
 from dataclasses import replace
+from io import BytesIO
 from itertools import product
 from pathlib import Path
 from typing import Any
+from zipfile import ZIP_DEFLATED, ZIP_STORED, ZipFile
 
 import msgspec
 import numpy as np
@@ -263,3 +265,19 @@ def test_browser_uses_the_gas_limits_of_the_command_line() -> None:
     assert floors == {"reveal": OPENING, "advance": OPENING, "commit": COMMIT}
     assert (limits["PENDING_GAS"], limits["MAX_COUNTED_PENDING"]) == (PENDING_COMMIT_GAS, MAX_COUNTED_PENDING)
     assert limits["GAS_MARGIN_PERCENT"] == GAS_MARGIN_PERCENT
+
+
+def test_browser_unpacks_a_single_compressed_file() -> None:
+    def pack(method: int, *names: str) -> bytes:
+        with ZipFile(file := BytesIO(), "w", method) as archive:
+            for name in names:
+                archive.writestr(name, table)
+        return file.getvalue()
+
+    table = b"id,y\n1,2\n"
+    good = [table, gzip.compress(table), pack(ZIP_STORED, "a.csv"), pack(ZIP_DEFLATED, "__MACOSX/._a.csv", "a.csv")]
+    bad = {"2 files": pack(ZIP_STORED, "a", "b"), "larger": gzip.compress(bytes(2 << 20))}
+    bad |= {"damaged": good[1][:-9], "encrypted": good[3][:-30]}
+    results = run_script(*(["unpack", file.hex()] for file in (*good, *bad.values())))
+    assert results[:4] == [table.hex()] * 4
+    assert all(text in result["error"] for text, result in zip(bad, results[4:], strict=True))

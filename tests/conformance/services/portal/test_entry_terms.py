@@ -1,6 +1,7 @@
 """HTTP tests for the terms under which people enter: the licence, the margin, `--pay-to`, invitations and classes."""
 
 import json
+import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -10,6 +11,7 @@ from tests.kit.portal.market import CONTRIBUTOR, MarketChain, publish
 from tests.kit.portal.relayer import serve_relayer
 from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.open_models import open_architecture
+from tests.kit.wording import find_chain_words
 from zarathustra.core import events
 from zarathustra.core.types import ZERO32
 from zarathustra.relaying.responses import Offer
@@ -61,14 +63,32 @@ async def test_unreadable_first_metadata_does_not_let_the_owner_set_terms_later(
         assert (about["licence"], about["baseline_score"]) == ("", None)
 
 
-async def test_class_asks_for_a_join_code_and_mentions_no_money(tmp_path: Path) -> None:
+async def test_class_is_listed_as_open_and_mentions_no_money(tmp_path: Path) -> None:
     async with open_edited(tmp_path, events.InvitationsRequired(1, 1), prize=0) as site:
-        await site.wait_for("/projects/1", "model.safetensors --join CODE")
-        for tab in ("", "/rules", "/enter", "/leaderboard"):
+        await site.wait_for("/projects/1", "account join YOUR_LINK")
+        assert b"Closed to new entries" not in await site.wait_for("/", "1 open")
+        await site.wait_for("/v1/offers", '"items":[]')
+        for tab in ("", "/rules", "/enter", "/leaderboard", "/updates", "/entries", f"/entries/0x{CONTRIBUTOR.hex()}"):
             page = (await site.wait_for(f"/projects/1{tab}", "Entries are ranked")).decode()
+            assert find_chain_words(re.sub(r"(?s)<dialog.*</dialog>|<[^>]*>", " ", page)) == []
             assert not [text for text in ("--pay-to", "your bond", "account withdraw", "Model file") if text in page]
         for path in ("/", "/projects/1/manage", "/projects/1/brief", f"/accounts/0x{CONTRIBUTOR.hex()}"):
             assert b"Score your entry and claim" not in await site.wait_for(path, "Second")
+
+
+async def test_pages_and_calendar_show_an_extended_deadline(tmp_path: Path) -> None:
+    moves = [events.DeadlineExtended(1, *[DEADLINE + days * 86_400] * 3) for days in (1, 2)]
+    async with open_edited(tmp_path, *moves, prize=0) as site:
+        page = re.sub(r"<[^>]*>", "", (await site.wait_for("/projects/1/updates", "has extended")).decode())
+        assert "from 15 Jan 2027, 08:00 UTC to 17 Jan 2027, 08:00 UTC" in page
+        await site.wait_for("/projects/1/calendar.ics", "SEQUENCE:172800\r\nDTSTART:20270117")
+
+
+async def test_rules_say_who_keeps_the_test_set_whatever_the_host_edits(tmp_path: Path) -> None:
+    async with open_edited(tmp_path, prize=0, first=FIRST | {"releasedBy": "https://lab.example"}) as site:
+        for tab in ("rules", "brief.md"):
+            await site.wait_for(f"/projects/1/{tab}", "read the labels and every entry")
+        await site.wait_for("/projects/1/manage", "No relayer reports having the test set")
 
 
 async def test_class_ends_as_ranked(tmp_path: Path) -> None:

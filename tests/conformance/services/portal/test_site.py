@@ -90,6 +90,7 @@ async def test_every_endpoint_matches_the_openapi_document(site: Site) -> None:
         "/v1/projects/{project}/updates",
         "/v1/projects/{project}/write-up",
         "/v1/projects/{project}/ranking",
+        "/v1/projects/{project}/ranking.csv",
         "/v1/projects/{project}/public-leaderboard",
         "/v1/projects/{project}/entries/{account}",
         "/v1/events",

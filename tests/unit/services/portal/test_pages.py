@@ -136,3 +136,7 @@ def test_cli_commands_shown_on_pages_exist() -> None:
     for command in commands:
         group, name = command.split()
         assert name in getattr(cli.commands[group], "commands", {name})  # `verify` has no subcommands
+
+
+def test_margin_is_shown_without_the_chains_rounding_error() -> None:
+    assert [Metric("RMSE", -9.098).gain(1_099), Metric().gain(9_999)] == ["0.01", "0.009999"]

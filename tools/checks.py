@@ -85,6 +85,7 @@ NIGHTLY_NETWORK_TESTS = {
     "pretrained": ["e2e/devnet/test_pretrained.py"],
     "rehearsal": ["e2e/deploy/test_rehearsal.py"],
     "one-server": ["e2e/deploy/test_one_server.py"],
+    "classroom": ["e2e/deploy/test_classroom.py"],
     "alert-drill": ["e2e/devnet/test_alert_drill.py"],
     "kubernetes": ["k8s"],
 }

@@ -85,7 +85,7 @@ def parse_roster(raw: bytes) -> list[Person]:
     except csv.Error as error:
         raise Invalid(Reason.UNREADABLE, f"the roster is not a CSV file: {error}") from error
     candidates = [rows[start:] for rows in tables for start in range(min(len(rows), MAX_TITLE_LINES))]
-    table = max(candidates, key=lambda rows: _count_headings(rows[0]), default=[[]])
+    table: list[list[str]] = max(candidates, key=lambda rows: _count_headings(rows[0]), default=[[]])
     # A single word such as "Student" is somebody's name or role if it is below the first line, or repeated.
     needed = 1 if table in tables and not any(map(_count_headings, table[1:2])) else 2
     if _count_headings(table[0]) < needed:

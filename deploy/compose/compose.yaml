@@ -135,7 +135,7 @@ x-demo-validator: &demo-validator
   BLS_KEY_FILE: /run/operator/development-voting.json
   BLS_KEY_PASSWORD_FILE: /run/operator/development-password
   VOTE_LOG_FILE: /run/operator/votes.sqlite
-x-demo-aggregator: &demo-aggregator {DATA_DIR: /run/operator/aggregator, TAKEOVER_BLOCKS: "3", COLLECT_BLOCKS: "0"}
+x-demo-aggregator: &demo-aggregator {DATA_DIR: /run/operator/aggregator, TAKEOVER_BLOCKS: "3"}
 
 # Each operator of the demo has a folder for its keys, votes and data.
 x-operator-1: &operator-1

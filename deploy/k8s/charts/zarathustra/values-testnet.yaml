@@ -48,4 +48,4 @@ services:
     resources: *small
     settings: {FORMATS: "evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}
   validator: {resources: *small}
-  aggregator: {settings: {COLLECT_BLOCKS: "0", TAKEOVER_BLOCKS: "3"}}
+  aggregator: {settings: {TAKEOVER_BLOCKS: "3"}}

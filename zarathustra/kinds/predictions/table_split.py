@@ -12,7 +12,7 @@ from pyarrow import parquet
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.features import Rows, format_count, is_classification
+from zarathustra.datasets.features import format_count, is_classification
 from zarathustra.datasets.sources import is_image_folder, read_cells
 from zarathustra.datasets.splits import MAX_LEADERBOARD_ROWS, Split
 from zarathustra.datasets.tables.arrow_files import BATCH_ROWS
@@ -72,7 +72,8 @@ def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) 
     table = replace(parse_columns(chosen, kinds, decimal=options.decimal, default=raw.decimal), target=labels[0])
     if nested := [name for name in labels if name not in table.columns or table.columns[name].ndim > 1]:
         raise refuse(f"the column {nested[0]!r} must hold one number or class in each row")
-    order = _shuffle(raw, labels[0])
+    random = _seed_generator(raw, labels[0])
+    order = random.permutation(len(raw.lines))
     order = order[np.all([is_present(table.columns[name][order]) for name in labels], axis=0)]
     is_forced = options.has_classes or (options.metric is not None and get_metric(options.metric).is_classification)
     classes = None
@@ -91,18 +92,17 @@ def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) 
     if unlabelled := len(raw.lines) - len(order):
         notes["without target"] = f"{format_count(unlabelled)} left out"
     parts = split.public, split.hidden, split.leaderboard
-    public, hidden, board = (
-        order[np.sort(one) if options.group else one] for one in parts
-    )  # ids must not follow groups
+    # The order is published, and that of a split follows its groups or, near its end, its classes.
+    public, hidden, board = (order[one if options.time else random.permutation(one)] for one in parts)
     return Split(public, hidden, notes, board)
 
 
-def _shuffle(raw: RawTable, target: str) -> Rows:
-    """Return a random order of the rows that only the host can repeat, since the table may be sorted by its label."""
+def _seed_generator(raw: RawTable, target: str) -> np.random.Generator:
+    """Return a random generator that only the host can repeat, since the table may be sorted by its label."""
     sample = raw.cells.filter(sample_row_mask(len(raw.lines), HASHED_ROWS))
     texts = (convert_to_text(column) for column in (raw.cells[target], *sample.columns))
     digest = sha256(ascii([one.to_pylist() for one in texts if one is not None]).encode()).digest()
-    return np.random.default_rng(int.from_bytes(digest)).permutation(len(raw.lines))
+    return np.random.default_rng(int.from_bytes(digest))
 
 
 def _write(cells: pa.Table, stem: Path, *, is_typed: bool) -> str:

@@ -185,7 +185,8 @@ def _describe_artefacts(project: LocalProject) -> dict[str, str]:
             "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
         }
     if project.spec.prediction_files:
-        return {"artefacts": "accepted", "entries": f"files of predictions. {PROMISE}"}
+        promise = "" if project.terms.is_class else f". {PROMISE}"
+        return {"artefacts": "accepted", "entries": f"files of predictions{promise}"}
     work = architecture.compute_sample_work(read_graph(architecture, model))
     return {
         "artefacts": f"accepted; the baseline has {len(model):,} bytes, and needs {work:,} work per sample",

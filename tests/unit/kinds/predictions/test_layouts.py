@@ -12,13 +12,16 @@ from click.testing import CliRunner
 from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.versions import find_format
 from zarathustra.kinds.predictions.entries import convert_predictions
+from zarathustra.kinds.predictions.table_split import split_table
 from zarathustra.kinds.table.files import write_table
 from zarathustra.sdk.competitions.creating.creation import build_competition
 from zarathustra.sdk.evaluation.holdout import score_as_operators
+from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import load_project
 
 CLASS = Options(deadline=DEADLINE, target="y", is_invited=True, is_predictions=True)
@@ -69,6 +72,17 @@ async def test_table_is_split_repeatably_with_all_columns_and_without_its_order(
     assert draft.artefacts.attachments == again.artefacts.attachments
 
 
+def test_order_of_the_test_rows_reveals_no_label(tmp_path):
+    """A stratified sample ends with a run of one class, and anybody can undo a shuffle with a known seed."""
+    runs = 0
+    for rows in range(890, 910):
+        labels = split_table(make_table(rows), tmp_path, CLASS).cells["y"].to_numpy()
+        _training, order = map(np.random.default_rng(1).permutation, (rows - len(labels), len(labels)))
+        unshuffled = labels[np.argsort(order)]
+        runs += len(set(unshuffled[-6:])) == 1
+    assert runs < 5
+
+
 @pytest.mark.parametrize("option", ["group", "time"])
 def test_table_is_split_by_group_or_time_with_a_leaderboard(option):
     table = make_table(2_500)
@@ -93,7 +107,8 @@ def test_prize_cannot_be_added_to_a_small_class(tmp_path):
     for name, more in (("prize", ["--prize", "2 ETH"]), ("class", [])):
         line = f"{tmp_path}/{name} --data {tmp_path}/{name}.csv --target y --predictions --invited --deadline 9d"
         assert CliRunner().invoke(init, [*line.split(), *more], catch_exceptions=False).exit_code == 0
-        load_project(tmp_path / name)
+        report = CheckReport(load_project(tmp_path / name), Reason.EVALUATOR_UNREACHABLE, 12)
+        assert ("prize" in str(report)) == bool(more)
     (tmp_path / "prize" / "terms.toml").replace(tmp_path / "class" / "terms.toml")
     with pytest.raises(Invalid, match="fewer than 500 hidden rows"):
         load_project(tmp_path / "class")

@@ -80,6 +80,29 @@ async def test_only_the_new_account_is_ranked_even_if_the_relayer_forgets_the_re
         await fetch_grades(host, 1, ["Ada"])
 
 
+async def test_grade_sheet_names_students_whose_entries_are_partly_scored_or_never_reached_the_chain(prepared):
+    contest, notices = await add_release_key(prepared).publish(replace(CLASS, invited_entries=2)), []
+    async with run_relayer(contest) as running:
+        host = open_host(contest, running.url)
+        await running.client.put_labels(1, LABELS)
+        first, second = await invite(host, 1, ["Ada", "Al"])
+        good = await enter(running, first, GOOD)
+        await running.work()
+        await (best := replace(good, model=BEST)).leave_encrypted()
+        await best.account.choose(1, Choice((good.commitment, best.commitment), 2))
+        await running.work()
+        await enter(running, second, GOOD)  # the relayer is down from now until the deadline
+        await release_with_real_check(contest)
+        await running.work()
+        grades = await fetch_grades(host, 1, ["Ada", "Al"], notify=notices.append)
+        assert [(one.name, one.status) for one in grades] == [("Ada", "ranked"), ("Al", "not counted")]
+        assert (grades[1].entries, notices) == (1, [])
+
+        running.relayer.context.database.write("UPDATE models SET score = NULL WHERE commitment = ?", best.commitment)
+        await fetch_grades(host, 1, ["Ada", "Al"], notify=notices.append)
+        assert "An entry of Ada has no score" in str(notices)
+
+
 async def test_prize_rules_out_links_revocations_extensions_and_leaving_the_test_set(prepared):
     contest = await prepared.publish(INVITED)
     async with run_relayer(contest) as running:

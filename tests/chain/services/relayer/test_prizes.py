@@ -63,8 +63,8 @@ async def test_prize_that_was_pushed_to_the_winners_key_can_be_sent_on(prepared)
 
 
 async def test_relayer_cannot_choose_the_token_or_the_nonce_that_a_winner_signs(contest, monkeypatch):
-    def lie(entries, _token, _nonce, *withdrawal):
-        return AccountStatus(entries, Address(b"\x55" * 20), 7, *withdrawal)
+    def lie(entries, _token, _nonce, *withdrawal, **others):
+        return AccountStatus(entries, Address(b"\x55" * 20), 7, *withdrawal, **others)
 
     monkeypatch.setattr(handlers, "AccountStatus", lie)
     async with run_relayer(contest) as running:

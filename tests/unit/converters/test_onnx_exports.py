@@ -69,7 +69,15 @@ def import_pipeline(model: Any, count: int) -> tuple[bytes, RawPreprocessing]:
     ],
     ids=lambda model: type(model[-1]).__name__,
 )
-def test_imported_skl2onnx_pipeline_predicts_the_same_classes(model: Any, count: int) -> None:
+def test_imported_skl2onnx_pipeline_predicts_the_same_classes(model: Any, count: int, monkeypatch) -> None:
+    from skl2onnx.common import tree_ensemble
+
+    def add_node(*values: Any, nodes_missing_value_tracks_true: int = 0, **options: Any) -> None:
+        """skl2onnx passes a bool for the leaves of histogram boosting, which onnx 1.22 on protobuf 7 rejects."""
+        original(*values, nodes_missing_value_tracks_true=int(nodes_missing_value_tracks_true), **options)
+
+    original = tree_ensemble.add_node
+    monkeypatch.setattr(tree_ensemble, "add_node", add_node)
     content, _ = import_pipeline(model, count)
 
     found = np.array(CLASSES)[predict(content, build_project(INPUTS, (count,)), TABLE).argmax(axis=1)]

@@ -36,6 +36,10 @@ SUMMARIES: Final[Mapping[str, str]] = {
 }
 
 EXPLANATIONS: Final[Mapping[str, str]] = {
+    "relayer_declined": (
+        "The relayer has reached a limit, or does not serve this competition. You do not need it: send ETH to your "
+        "account, and pay for the entry yourself."
+    ),
     "oversize": "The artefact exceeds its size limit. Publish a smaller one.",
     "cid_mismatch": "The downloaded bytes do not hash to the requested CID.",
     "unavailable": "No configured IPFS node serves the artefact. Pin it and try again.",

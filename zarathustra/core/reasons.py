@@ -411,7 +411,7 @@ class Reason(Enum):
         "relayer_declined",
         "the relayer declined",
         "The relayer has reached a limit, or does not serve this competition. You do not need it: send ETH to your "
-        "account, and pay for the entry yourself.",
+        "account, and pay the gas and the bond yourself.",
     )
     UNREADABLE = _service(
         "unreadable",

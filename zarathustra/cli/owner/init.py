@@ -99,13 +99,8 @@ class DeadlineType(click.ParamType):
     help="With --predictions: a table of the test rows' ids and labels, which stays hidden. An optional column Usage "
     "marks rows as Public (for the leaderboard), Private or Ignored.",
 )
-@click.option(
-    "--id",
-    "id_column",
-    multiple=True,
-    metavar="COLUMN",
-    help="With --predictions: the column of ids, by default id. Repeat it for an id of several columns.",
-)
+@click.option("--id", "id_column", metavar="COLUMN", help="With --predictions: the column of ids. By default id.")
+@click.option("--extra-id", "other_ids", multiple=True, metavar="COLUMN", help="A further column of --id. Repeatable.")
 @click.option(
     "--link",
     "links",
@@ -286,6 +281,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
         (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),
         ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
+        ("id_column" not in given, ("other_ids",), "needs --id, the first column of the id"),
         ("is_invited" not in given, ("entries",), "needs --invited"),
         ("prize" not in given, ("guaranteed", "full_gain"), "needs a --prize, such as '2 ETH'"),
         ("deadline" not in given, ("holdout", "after", "predictions"), "needs a --deadline, such as 2027-02-01"),
@@ -330,6 +326,8 @@ def _init_competition(
 
     settings = {"holdout": 1.0, **given} if "after" in given else dict(given)
     after, settings["is_predictions"] = settings.pop("after", None), settings.pop("predictions", False)
+    if other_ids := settings.pop("other_ids", ()):
+        settings["id_column"] = (settings["id_column"], *other_ids)
     settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
     options = asyncio.run(adapt_options(Options(**settings, progress=show_progress), network))
     with showing_progress(""):

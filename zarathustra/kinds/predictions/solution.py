@@ -107,7 +107,7 @@ def read_distinct_ids(raw: RawTable, names: Sequence[str]) -> list[str]:
     try:
         return read_ids(raw, names)
     except Invalid as error:
-        error.add_note("If several columns identify a row together, repeat --id for each.")
+        error.add_note("If several columns identify a row together, add --extra-id for each further one.")
         raise
 
 

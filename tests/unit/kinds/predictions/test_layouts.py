@@ -101,6 +101,14 @@ def test_newest_format_is_used_only_for_a_small_test_set(tmp_path):
     assert found == [(499, "6"), (500, "4"), (100, "6"), (500, "4")]
 
 
+def test_command_takes_further_columns_of_the_id(tmp_path):
+    make_table(400).to_csv(tmp_path / "rows.csv", index=False)
+    line = f"{tmp_path}/class --data {tmp_path}/rows.csv --target y --predictions --invited --deadline 9d"
+    assert "needs --id" in CliRunner().invoke(init, f"{line} --extra-id cabin").output
+    assert CliRunner().invoke(init, f"{line} --id day --extra-id cabin").exit_code == 0
+    assert load_project(tmp_path / "class").spec.prediction_files.id_columns == ("day", "cabin")
+
+
 def test_prize_cannot_be_added_to_a_small_class(tmp_path):
     make_table(1_000).to_csv(tmp_path / "prize.csv", index=False)
     make_table(400).to_csv(tmp_path / "class.csv", index=False)

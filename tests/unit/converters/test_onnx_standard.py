@@ -28,7 +28,7 @@ def list_cases(*, is_sample: bool) -> list[Case]:
     """Return the tests of all ops, or of a seeded sample. Importing an op's module generates its tests."""
     with warnings.catch_warnings(action="ignore"):
         if not is_sample:
-            return standard.collect_testcases()
+            return standard.collect_testcases(None)
         names = sorted({module.name for module in pkgutil.iter_modules(standard.__path__)} - SLOW_TO_GENERATE)
         for name in random.Random(0).sample(names, SAMPLED_OPS):
             import_module(f"{standard.__name__}.{name}")

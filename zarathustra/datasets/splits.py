@@ -37,6 +37,10 @@ class Split:
     notes: dict[str, str] = field(default_factory=dict)
     leaderboard: Rows = field(default_factory=lambda: np.empty(0, np.int64))
 
+    def renumber(self, numbers: Rows) -> "Split":
+        """Return the same split with `numbers[row]` in place of each row."""
+        return Split(numbers[self.public], numbers[self.hidden], self.notes, numbers[self.leaderboard])
+
 
 def count_hidden_rows(
     rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS, min_rows: int = MIN_ROWS

@@ -9,6 +9,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.data_file import DataFile
+from zarathustra.datasets.splits import Split
 from zarathustra.drafting.baselines.validation import Validation
 from zarathustra.drafting.labels import Encoded
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
@@ -36,6 +37,7 @@ class Parts:
     base: bytes = b""
     leaderboard: Encoded | None = None  # the rows of the public leaderboard, with their labels
     attachments: Mapping[str, bytes] = field(default_factory=dict)  # the files that `preprocessing` names
+    split_lines: Split | None = None  # the line numbers in the host's table, if we chose its split
 
 
 def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:

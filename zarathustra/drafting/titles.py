@@ -11,7 +11,7 @@ GENERIC: Final = re.compile(r"(data(set)?|train(ing)?|test|table|rows|files|publ
 
 def build_title(target: str, source: str) -> str:
     """Build a title from the names of the target and of the data, such as "Price of diamonds" or "Predict ratings"."""
-    words = [word for word in _split(source) if not GENERIC.fullmatch(word)]
+    words = [word for word in _split(source.removesuffix(".split")) if not GENERIC.fullmatch(word)]
     subject, name = " ".join(words), target.replace("_", " ")
     of_source, of_target = ({word.lower().removesuffix("s") for word in one} for one in (words, _split(target)))
     if words and of_target <= of_source:

@@ -93,7 +93,7 @@ def build_table(
         row = int(np.argmin(known))
         notes["without target"] += f", such as {str(raw.cells[target][row])[:20]!r} on line {raw.lines[row]}"
     columns = table.columns if known.all() else {name: one[known] for name, one in table.columns.items()}
-    return replace(table, columns=columns, target=target, notes=notes)
+    return replace(table, columns=columns, target=target, notes=notes, lines=raw.lines[known])
 
 
 def _has_booleans(column: pa.ChunkedArray) -> bool:

@@ -54,7 +54,8 @@ class Table:
     Numbers and dates (days since 2000-01-01 UTC) are float64 with NaN for missing values. Texts are object arrays with
     None for missing values. Images and vectors are arrays with more dimensions. `decimal` is the file's decimal mark,
     and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix". `text` names the
-    only input column, if it holds sentences. `units` has the currency or percent sign of numeric columns.
+    only input column, if it holds sentences. `units` has the currency or percent sign of numeric columns. A table
+    for training has the `lines` of its `RawTable`, and `subsets` if it came with its own split.
     """
 
     columns: Mapping[str, NDArray[Any]]
@@ -65,6 +66,8 @@ class Table:
     text: str | None = None
     units: Mapping[str, str] = field(default_factory=dict)
     ambiguous: Mapping[str, Ambiguity] = field(default_factory=dict)
+    lines: NDArray[np.int64] = field(default_factory=lambda: np.empty(0, np.int64), compare=False)
+    subsets: NDArray[np.int64] | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

@@ -92,8 +92,10 @@ def build_prediction_parts(data: Path | Any, options: Options) -> Parts:
     if options.solution is None:
         options.progress("splitting the table")
         with TemporaryDirectory() as folder:
-            options = replace(options, solution=split_table(data, Path(folder), options), dropped=())
-            return _build_parts(Path(folder), options, subject=data.stem if isinstance(data, Path) else "")
+            solution, lines = split_table(data, Path(folder), options)
+            options = replace(options, solution=solution, dropped=())
+            parts = _build_parts(Path(folder), options, subject=data.stem if isinstance(data, Path) else "")
+            return replace(parts, split_lines=lines)
     if not isinstance(data, Path):
         raise Invalid(Reason.BAD_SETTING, "with a solution, the data is the path of a folder or file to publish")
     return _build_parts(data, options, subject=data.resolve().name)

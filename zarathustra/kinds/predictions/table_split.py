@@ -1,6 +1,5 @@
 """Splits one labelled table into the public training and test files of a prediction competition, and its solution."""
 
-import csv
 from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path
@@ -8,18 +7,18 @@ from typing import Any, Final
 
 import numpy as np
 import pyarrow as pa
-from pyarrow import parquet
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import format_count, is_classification
 from zarathustra.datasets.sources import is_image_folder, read_cells
 from zarathustra.datasets.splits import MAX_LEADERBOARD_ROWS, Split
-from zarathustra.datasets.tables.arrow_files import BATCH_ROWS
 from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, refuse, sample_row_mask
+from zarathustra.datasets.tables.writing import encode_table
 from zarathustra.drafting.options import ID, Options
+from zarathustra.drafting.split_column import find_split_columns, keep_split, take_split_column
 from zarathustra.drafting.splitting import describe_split, find_keys, require_training_rows, split_rows
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import is_present
@@ -30,10 +29,11 @@ from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, USAGE, read_
 HASHED_ROWS: Final = 1_000
 
 
-def split_table(source: Path | Any, folder: Path, options: Options) -> RawTable:
-    """Write the training and test files into a folder, with their cells unchanged, and return the solution.
+def split_table(source: Path | Any, folder: Path, options: Options) -> tuple[RawTable, Split | None]:
+    """Write the training and test files into a folder, with their cells unchanged.
 
-    A table without a column of ids gets one. Raises Invalid with the cause.
+    Returns the solution, and the split's line numbers unless the table had its own split. A table without a column
+    of ids gets one. Raises Invalid with the cause.
     """
     if options.target is None or (isinstance(source, Path) and is_image_folder(source)):
         why = "--predictions needs one table and its --target, or any files and a --solution with the hidden labels"
@@ -48,7 +48,8 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> RawTable:
         read_distinct_ids(raw, options.id_columns)
     split = _split(raw, labels, keys, options)
     rows, count = np.concatenate([split.public, split.leaderboard, split.hidden]), len(split.public)
-    cells = raw.cells.take(rows)
+    own_split = find_split_columns(raw.cells.column_names)
+    cells = raw.cells.drop_columns(own_split).take(rows)
     cells = cells if has_ids else cells.add_column(0, ID, pa.array(1 + np.arange(len(rows))))
     public = cells.drop_columns(keys if len(dropped) < len(options.dropped) else [])
     training = _write(public[:count], folder / "train", is_typed=raw.is_typed)
@@ -63,13 +64,16 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> RawTable:
     usage = pa.array([PUBLIC] * len(split.leaderboard) + [PRIVATE] * len(split.hidden))
     solution = solution.add_column(0, USAGE.upper() if USAGE in solution.column_names else USAGE, usage)
     files = f"{training} with {format_count(count)}, and {test} with {describe_split(options)}"
-    return replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes={"files": files, **split.notes})
+    hidden = replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes={"files": files, **split.notes})
+    return hidden, None if own_split else split.renumber(raw.lines)
 
 
 def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) -> Split:
     kinds: dict[str, Kind] = dict.fromkeys(keys if options.group else (), "text")
-    chosen = replace(raw, cells=raw.cells.select(list(dict.fromkeys([*labels, *keys]))))
-    table = replace(parse_columns(chosen, kinds, decimal=options.decimal, default=raw.decimal), target=labels[0])
+    names = list(dict.fromkeys([*labels, *keys, *find_split_columns(raw.cells.column_names)]))
+    chosen = replace(raw, cells=raw.cells.select(names))
+    table = parse_columns(chosen, kinds, decimal=options.decimal, default=raw.decimal)
+    table = take_split_column(replace(table, target=labels[0], lines=raw.lines))
     if nested := [name for name in labels if name not in table.columns or table.columns[name].ndim > 1]:
         raise refuse(f"the column {nested[0]!r} must hold one number or class in each row")
     random = _seed_generator(raw, labels[0])
@@ -80,13 +84,12 @@ def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) 
     if is_classification(table, forced=is_forced):
         classes = np.unique(table.columns[table.target][order], return_inverse=True)[1]
     values = find_keys(table.columns, table.target, options)
-    split = split_rows(
-        np.arange(len(order)),
-        None if values is None else values[order],
-        options,
-        classes=classes,
-        most=MAX_ROWS - MAX_LEADERBOARD_ROWS,
-    )
+    values = None if values is None else values[order]
+    rows, most = np.arange(len(order)), MAX_ROWS - MAX_LEADERBOARD_ROWS
+    if table.subsets is None:
+        split = split_rows(rows, values, options, classes=classes, most=most)
+    else:
+        split = keep_split(rows, table.subsets[order], values, options, most=most)
     require_training_rows(split)
     notes = {**raw.notes, **split.notes}
     if unlabelled := len(raw.lines) - len(order):
@@ -106,15 +109,7 @@ def _seed_generator(raw: RawTable, target: str) -> np.random.Generator:
 
 
 def _write(cells: pa.Table, stem: Path, *, is_typed: bool) -> str:
-    """Write a table as CSV, or as Parquet if its types would be lost, and return the file's name."""
-    texts = [] if is_typed else list(map(convert_to_text, cells.columns))
-    if is_typed or any(one is None for one in texts):
-        parquet.write_table(cells, path := stem.with_suffix(".parquet"))
-        return path.name
-    with (path := stem.with_suffix(".csv")).open("w", encoding="utf-8", newline="") as file:
-        writer = csv.writer(file)
-        writer.writerow(cells.column_names)
-        for start in range(0, len(cells), BATCH_ROWS):
-            batch = (one[start : start + BATCH_ROWS].to_pylist() for one in texts if one is not None)
-            writer.writerows(zip(*batch, strict=True))
+    """Write a table, and return the file's name."""
+    suffix, content = encode_table(cells, is_typed=is_typed)
+    (path := stem.with_suffix(suffix)).write_bytes(content)
     return path.name

@@ -95,6 +95,12 @@ def locate_leaderboard_labels(test_set: Path) -> Path:
     return test_set.with_name(test_set.name.removesuffix(TEST_SET) + LEADERBOARD_LABELS)
 
 
+def locate_split_table(folder: Path, suffix: str) -> Path:
+    """Return the path of the secret copy of a class's table, which records its split."""
+    test_set = locate_test_set(folder)
+    return test_set.with_name(f"{test_set.name.removesuffix(TEST_SET)}.split{suffix}")
+
+
 def _read_evaluator(folder: Path) -> bytes:
     declared, code = folder / EVALUATOR, folder / PYTHON_EVALUATOR
     if declared.exists() and code.exists():

@@ -157,13 +157,13 @@ def write_competition(
     """
     require_empty(folder)
     files = _add_upload_url(_list_files(artefacts, terms), drop_box)
-    _write_secret(locate_test_set(folder), test_set, "test set")
+    write_secret(locate_test_set(folder), test_set, "test set")
     if leaderboard_labels:
-        _write_secret(locate_leaderboard_labels(locate_test_set(folder)), leaderboard_labels, "file of labels")
+        write_secret(locate_leaderboard_labels(locate_test_set(folder)), leaderboard_labels, "file of labels")
     return write_folder(folder, files)
 
 
-def _write_secret(path: Path, content: bytes, kind: str) -> None:
+def write_secret(path: Path, content: bytes, kind: str) -> None:
     """Write a file with private permissions. An identical existing file is fine, so a run can be repeated."""
     try:
         if not path.exists():

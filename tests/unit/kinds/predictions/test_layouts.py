@@ -76,7 +76,7 @@ def test_order_of_the_test_rows_reveals_no_label(tmp_path):
     """A stratified sample ends with a run of one class, and anybody can undo a shuffle with a known seed."""
     runs = 0
     for rows in range(890, 910):
-        labels = split_table(make_table(rows), tmp_path, CLASS).cells["y"].to_numpy()
+        labels = split_table(make_table(rows), tmp_path, CLASS)[0].cells["y"].to_numpy()
         _training, order = map(np.random.default_rng(1).permutation, (rows - len(labels), len(labels)))
         unshuffled = labels[np.argsort(order)]
         runs += len(set(unshuffled[-6:])) == 1

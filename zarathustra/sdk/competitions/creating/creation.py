@@ -17,6 +17,7 @@ from zarathustra.drafting.labels import Encoded, check_target_precision
 from zarathustra.drafting.leakage import warn_about_leakage
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
+from zarathustra.drafting.split_column import encode_split_table
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import Array, Media, Supervised, Tabular, list_targets, match_categories
 from zarathustra.kinds.loading import load_table_and_split_keys
@@ -39,8 +40,8 @@ from zarathustra.sdk.competitions.creating.hidden_rows import (
 from zarathustra.sdk.competitions.creating.layout import Layout, lay_out_within_limits
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
-from zarathustra.sdk.projects.folder import require_empty
-from zarathustra.sdk.templates.folders import write_competition
+from zarathustra.sdk.projects.folder import locate_split_table, require_empty
+from zarathustra.sdk.templates.folders import write_competition, write_secret
 from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project
 
 __all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition"]
@@ -62,6 +63,12 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     """
     require_empty(folder)  # before a large file is read
     draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
+    if options.is_class and draft.split_lines:
+        suffix, content = encode_split_table(data, draft.split_lines, options)
+        write_secret(path := locate_split_table(folder, suffix), content, "split table")
+        draft = replace(
+            draft, notes={**draft.notes, "split": f"saved in {path}: keep it secret, and correct errors there"}
+        )
     write_draft(folder, draft, options)
     return draft
 
@@ -150,6 +157,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
         warnings=warnings,
         attachments=attachments,
         leaderboard=encode_leaderboard(problem, take_rows(layout.columns, layout.split.leaderboard), table.target),
+        split_lines=layout.split.renumber(table.lines) if len(table.lines) and table.subsets is None else None,
     )
 
 

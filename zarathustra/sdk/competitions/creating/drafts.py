@@ -15,6 +15,7 @@ from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
+from zarathustra.datasets.splits import Split
 from zarathustra.drafting.baselines.validation import Validation
 from zarathustra.drafting.options import LICENCE, Options, Secrets
 from zarathustra.drafting.parts import Parts
@@ -100,6 +101,7 @@ class Draft:
     warnings: Sequence[str]
     token: Token = ETH
     leaderboard_labels: bytes = field(default=b"", repr=False)
+    split_lines: Split | None = field(default=None, repr=False, compare=False)
 
     def __str__(self) -> str:
         scores = {one.model: self.measure.format_score(one.score) for one in self.estimates}
@@ -190,6 +192,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         [*parts.warnings, *warnings],
         options.token,
         labels,
+        parts.split_lines,
     )
 
 

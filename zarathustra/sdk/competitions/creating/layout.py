@@ -26,6 +26,7 @@ from zarathustra.drafting.labels import (
 from zarathustra.drafting.metric_choice import choose_scoring
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import count_scorable_rows, describe_scoring, measure_target_scale
+from zarathustra.drafting.split_column import keep_split
 from zarathustra.drafting.splitting import require_training_rows, split_rows
 from zarathustra.drafting.tensors import INPUT, TARGET, WEIGHT
 from zarathustra.formats.architecture import Input
@@ -87,7 +88,10 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
     inputs = {name: values for name, values in table.columns.items() if name != table.target}
     seed = choose_seed(labels if classes is None else classes, inputs, has_classes=has_classes)
     while True:
-        split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs, seed=seed)
+        if table.subsets is None:
+            split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs, seed=seed)
+        else:
+            split = keep_split(rows, table.subsets, keys, options, most=most, outputs=outputs, seed=seed)
         require_training_rows(split)
         layout = _lay_out(table, keys, split, options, tokenizer)
         rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}

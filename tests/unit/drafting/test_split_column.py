@@ -1,0 +1,80 @@
+"""Tests that correcting a class's table hides no row whose label students already have."""
+
+import json
+from dataclasses import replace
+from zipfile import ZipFile
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from tests.kit.prediction_files import DEADLINE
+from zarathustra.core.errors import Invalid
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.split_column import SPLIT_COLUMN
+from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
+
+MODELS = Options(deadline=DEADLINE, target="rent", is_invited=True, baseline="linear", dropped=["tenant"])
+PREDICTIONS = replace(MODELS, baseline="best", is_predictions=True)
+
+
+def make_rents(rows):
+    """Return flats with distinct areas, of which the third has no rent."""
+    random = np.random.default_rng(0)
+    area, house, week = random.permutation(rows) + 0.25, random.integers(0, 500, rows), random.integers(0, 200, rows)
+    rent = np.where(np.arange(rows) == 2, np.nan, (area + random.normal(0, 300, rows)).round())
+    return pd.DataFrame({"area": area, "house": house, "week": week, "tenant": "Zoë", "rent": rent})
+
+
+def read_training(folder):
+    if not (folder / "data.zip").exists():
+        return pd.read_parquet(folder / "train.parquet")
+    with ZipFile(folder / "data.zip") as archive:
+        return pd.read_csv(archive.open("train.csv"), decimal=",")
+
+
+@pytest.mark.parametrize("kind", [MODELS, PREDICTIONS], ids=["models", "predictions"])
+@pytest.mark.parametrize("by", [{}, {"group": "house"}, {"time": "week"}], ids=["random", "group", "time"])
+def test_corrected_table_keeps_its_split(tmp_path, kind, by):
+    options, saved = replace(kind, **by), tmp_path / "rents.split.csv"
+    make_rents(2_600).to_csv(tmp_path / "rents.csv", sep=";", decimal=",", index=False)
+    first = init_competition(tmp_path / "rents", tmp_path / "rents.csv", options)
+    table, published = pd.read_csv(saved, decimal=","), set(read_training(tmp_path / "rents").area)
+    assert published == set(table.area[table[SPLIT_COLUMN] == "train"])
+    assert not saved.stat().st_mode & 0o077
+
+    table = table[40:].assign(rent=table.rent + 5, area=table.area * 2).sort_values("rent")
+    table.to_csv(saved, sep=";", decimal=",", index=False)
+    second = init_competition(tmp_path / "corrected", saved, options)
+    training = read_training(tmp_path / "corrected")
+    assert set(training.area / 2) == published & set(table.area / 2)
+    assert SPLIT_COLUMN not in training
+    assert second.measure.test_rows == sum(table[SPLIT_COLUMN] == "test")
+    assert second.leaderboard_labels
+    assert len({json.loads(one.artefacts.metadata)["title"] for one in (first, second)}) == 1
+    assert list(tmp_path.glob("*.split.*")) == [saved]
+
+
+@pytest.mark.parametrize("kind", [MODELS, PREDICTIONS], ids=["models", "predictions"])
+def test_unmarked_rows_are_for_training_and_unusable_marks_are_refused(kind):
+    def build(mark, count, **by):
+        marks = {SPLIT_COLUMN: [None] * (500 - count) + [mark] * count}
+        return build_competition(make_rents(500).assign(**marks), replace(kind, **by))
+
+    assert build(" Test", 120).measure.test_rows == 120
+    for mark, count, by, cause in (
+        ("tset", 120, {}, "line 381: .* 'tset'"),
+        ("test", 0, {}, "marks 0 usable rows"),
+        ("test", 120, {"group": "house"}, "whole groups"),
+        ("test", 120, {"time": "week"}, "not the latest"),
+    ):
+        with pytest.raises(Invalid, match=cause):
+            build(mark, count, **by)
+
+
+def test_hosts_corrections_are_never_overwritten(tmp_path):
+    (saved := tmp_path / "rents.split.csv").write_text("corrected")
+    with pytest.raises(Invalid, match="different split table"):
+        init_competition(tmp_path / "rents", make_rents(500), PREDICTIONS)
+    assert list(tmp_path.iterdir()) == [saved]
+    assert saved.read_text() == "corrected"

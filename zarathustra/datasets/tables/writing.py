@@ -1,0 +1,25 @@
+"""Encodes unparsed cells as a table file."""
+
+import csv
+import io
+
+import pyarrow as pa
+from pyarrow import parquet
+
+from zarathustra.datasets.tables.arrow_files import BATCH_ROWS
+from zarathustra.datasets.tables.arrow_types import convert_to_text
+
+
+def encode_table(cells: pa.Table, *, is_typed: bool, encoding: str = "utf-8") -> tuple[str, bytes]:
+    """Return the suffix and the content of a CSV file, or of a Parquet file if the cells' types would be lost."""
+    texts, content = [] if is_typed else list(map(convert_to_text, cells.columns)), io.BytesIO()
+    if is_typed or any(one is None for one in texts):
+        parquet.write_table(cells, content)
+        return ".parquet", content.getvalue()
+    with io.TextIOWrapper(content, encoding=encoding, newline="", write_through=True) as file:
+        writer = csv.writer(file)
+        writer.writerow(cells.column_names)
+        for start in range(0, len(cells), BATCH_ROWS):
+            batch = (one[start : start + BATCH_ROWS].to_pylist() for one in texts if one is not None)
+            writer.writerows(zip(*batch, strict=True))
+        return ".csv", content.getvalue()

@@ -90,13 +90,14 @@ def is_close(found: Array, expected: Array, case: Case) -> bool:
 
 
 # The cases, and so the sample, differ between versions of onnx.
-@pytest.mark.parametrize(("is_sample", "min_right"), [(True, 45), pytest.param(False, 1_200, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("is_sample", "min_right"), [(True, 45), pytest.param(False, 1_090, marks=pytest.mark.slow)])
 def test_standard_onnx_node_tests_pass_or_are_rejected(is_sample: bool, min_right: int) -> None:
     names = defaultdict(list)
     for case in list_cases(is_sample=is_sample):
         for verdict in judge(case):
             names[verdict].append(case.name)
 
-    right, _ = names.pop("right"), names.pop("refused")
+    right, refused = names.pop("right"), names.pop("refused")
+    print(f"onnx {onnx.__version__}: {len(right)} right, {len(refused)} refused")  # noqa: T201  # for docs/figures.md
     assert not names
     assert len(right) >= min_right

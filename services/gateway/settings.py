@@ -14,7 +14,7 @@ class Settings(FileSettings, RecordSettings):
     # Providers put API keys into URLs, and settings are logged.
     eth_rpc_urls: Secret = setting("RPC nodes, comma-separated, in failover order")
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")
-    owners: tuple[Address, ...] = setting("owners whose projects are served; by default all", default=())
+    owners: tuple[Address, ...] = setting("accounts whose projects are served; by default all", default=())
     http_listen: str = setting(
         "private address for health, `/metrics` and the operator's services; without `OPERATORS`, also for uploads",
         default="127.0.0.1:9108",

@@ -30,7 +30,7 @@ class Settings(BusSettings, DenylistSettings):
     )
     rules_file: Path | None = setting("TOML file of notification rules; see the service's README", default=None)
     outbox_file: Path = setting("SQLite file of pending and sent messages", default=Path("notifier.sqlite"))
-    portal_url: str = setting("URL of the portal, for the links in messages", default="")
+    portal_url: str = setting("URL of the website, for the links in messages", default="")
     allow_private_receivers: bool = setting(
         "whether webhooks and messages may go to addresses that are not public", default=False
     )

@@ -27,7 +27,7 @@ class Settings(DenylistSettings, BusSettings):
     )
     http_listen: str = setting("address of pages, API, health and `/metrics`", default="127.0.0.1:9107")
     public_url: str | None = setting(
-        "public URL of the portal, `https://…`; default: the host of each request", default=None
+        "public URL of the website, `https://…`; default: the hostname of each request", default=None
     )
     network_file: Path | None = setting(
         "network file to publish unchanged, so it must contain no secret; it replaces the `PUBLIC_…` settings for RPC "
@@ -42,7 +42,7 @@ class Settings(DenylistSettings, BusSettings):
         "the network's upload service, as `upload_url` in the network file; browsers prefer gateways", default=None
     )
     public_relayer_urls: tuple[str, ...] = setting(
-        "relayers for the network file and for wallet users; the portal shows their leaderboards and names", default=()
+        "relayers for the network file and for wallet users; the website shows their leaderboards and names", default=()
     )
     relayer_urls: tuple[str, ...] = setting(
         "internal URLs of the same relayers, or of the first ones in `NETWORK_FILE`; default: the public ones",

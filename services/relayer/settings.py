@@ -32,7 +32,7 @@ class Settings(DenylistSettings):
         default=("ETH=1",),
     )
     min_prizes: tuple[str, ...] = setting("the smallest prize that is served: `ETH=0.05,0x…=100`", default=())
-    owners: tuple[Address, ...] = setting("owners whose competitions are served; by default all", default=())
+    owners: tuple[Address, ...] = setting("accounts whose competitions are served; by default all", default=())
     service_fee: str = setting("what a quote asks for a competition, besides gas and storage", default="0.01 ETH")
     storage_fee: str = setting("what a quote asks for each GiB that it reserves", default="0.001 ETH")
     daily_gas_budget: str = setting(

@@ -1,11 +1,11 @@
-"""Generates `deploy/compose/.env.example`, which lists each setting of an operator's services once."""
+"""Generates `deploy/compose/.env.example`, which lists each current setting of an operator's services once."""
 
 import dataclasses
 from typing import Any
 
 import yaml
 
-from tools.pages.settings import SERVICES, describe_default
+from tools.pages.settings import OBSOLETE, SERVICES, describe_default
 from zarathustra.runtime.settings import MEANING
 
 OPERATOR = ("evaluator", "performer", "validator", "aggregator", "gateway")
@@ -36,7 +36,7 @@ def build_environment(compose: str) -> str:
         is_set = {name for name, text in services[service]["environment"].items() if not text.startswith("${")}
         for field in dataclasses.fields(SERVICES[service]):
             name = field.name.upper()
-            if is_set.isdisjoint({name, f"{name}_FILE"}):
+            if is_set.isdisjoint({name, f"{name}_FILE"}) and not field.metadata[MEANING].startswith(OBSOLETE):
                 fields.setdefault(name, field)
     required = [name for name, field in fields.items() if _is_required(field)]
     optional = [name for name in fields if name not in required]

@@ -23,6 +23,7 @@ from zarathustra.core.types import Address
 from zarathustra.runtime.lifecycle import EXIT_BAD_SETTING, EXIT_FAILED, SETTING_REASONS
 from zarathustra.runtime.settings import MEANING, PREFIX, Secret
 
+OBSOLETE = ("deprecated:", "unused:")  # how the description of a setting starts if no page lists it
 SERVICES: Mapping[str, Any] = {
     "indexer": IndexerSettings,
     "performer": PerformerSettings,
@@ -72,7 +73,7 @@ def list_settings(service: str) -> Iterator[tuple[str, str, str]]:
     hints = get_type_hints(settings_class)
     for field in dataclasses.fields(settings_class):
         meaning = _get_meaning(service, field)
-        if not meaning.startswith(("deprecated:", "unused:")):
+        if not meaning.startswith(OBSOLETE):
             yield quote(field.name.upper()), _describe_value(field, KINDS[hints[field.name]]), meaning
 
 

@@ -21,7 +21,7 @@ class RecordSettings(BusSettings):
         "signing addresses of the operators that publish this gateway's URL; without them it only takes uploads",
         default=(),
     )
-    mirror: bool = setting("without `OPERATORS`, still copy peers' files and records, as a portal needs", default=False)
+    mirror: bool = setting("without `OPERATORS`, still copy peers' files and records, for a website", default=False)
     peer_networks: tuple[str, ...] = setting(
         "private address ranges (CIDR) in which peers may be; also allows plain HTTP", default=()
     )

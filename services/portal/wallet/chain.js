@@ -72,7 +72,7 @@ const REVERTS = {
   NothingToWithdraw: "There is nothing left to withdraw.",
   NothingWithheld: "The reward has already been released.",
   NotOvertaken: "You can only forfeit if a new champion has appeared since you paid the bond.",
-  NotProjectOwner: "Only the project's owner can do this.",
+  NotProjectOwner: "Only the account that published the project can do this.",
   OpeningFailed: "Operators cannot start an evaluation now, so your entry stays private. Try again shortly.",
   PausedUntil: "The network is paused. Try again when the pause is over.",
   PoolAboveCap: "The reward pool would exceed this network's cap on prizes.",

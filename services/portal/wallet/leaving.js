@@ -71,7 +71,7 @@ export class Leaver {
     if (replaced && !isDropped && !this.isInvited) {
       warn(relayer.isCurrent ? REPLACES : `The relayer ${relayer.url} keeps only your latest three entries. To win with an older one, submit it again.`);
     }
-    if (relayer.isOwner) warn(`The competition's owner runs the relayer ${relayer.url}, so it can read your entry, and could register a copy.`);
+    if (relayer.isOwner) warn(`The competition's host runs the relayer ${relayer.url}, so it can read your entry, and could register a copy.`);
   }
 
   async #upload(relayer, { ticket, commitment }) {

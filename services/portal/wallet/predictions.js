@@ -46,7 +46,7 @@ function normalizeCell(text) {
 
 // Return the columns of predictions, in the order of the row numbers. A class is given by its number.
 export function readPredictions(content, template, index, warn) {
-  if (template.rows > index.ids.length) throw new Error("the owner's sample submission does not fit the project's architecture");
+  if (template.rows > index.ids.length) throw new Error("the host's sample submission does not fit the project's architecture");
   const names = [...template.idColumns, ...template.targets, ...template.classes];
   const table = readTable(content, { needed: template.idColumns, names, ids: new Set(index.ids.map((id) => id.split(SEPARATOR)[0])) });
   const idColumns = template.idColumns.map((name) => findColumn(name, [...table.columns.keys()]));

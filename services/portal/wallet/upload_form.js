@@ -190,9 +190,9 @@ function describeResult(payee, account, isProvisional) {
     payee?.toLowerCase() === account && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
     payee === "" && "Unless you name a wallet with any of your entries, a prize goes to this browser's account. Download its backup, and collect the prize under Account.",
   ].filter(Boolean);
-  const condition = payee === undefined ? "" : ", as long as one of its relayers is honest and keeps running";
+  const condition = payee === undefined ? "the server that has it keeps running" : "one of its relayers is honest and keeps running";
   const prize = payee ? ` If it wins, the prize goes to ${payee}.` : "";
-  return [`Your entry counts${duties.length ? "" : `, and you do not have to come back${condition}`}.${prize}`, ...duties].join(" ");
+  return [`Your entry counts${duties.length ? "" : `, and you do not have to come back, as long as ${condition}`}.${prize}`, ...duties].join(" ");
 }
 
 // Shows one submission's progress and result. It stands in for the wallet's dialog, but cannot be closed halfway.

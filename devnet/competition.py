@@ -147,7 +147,7 @@ async def hold_competition(
     clients = dict(zip(ENTRANTS, entrants, strict=True))
     paying = [name for name in ENTRANTS if name != LIGHTGBM]
     tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
-    with progress.step("Competition: the owner offers a prize for grading the cut of diamonds"):
+    with progress.step("Competition: the host offers a prize for grading the cut of diamonds"):
         terms = await _choose_terms(reader, project.terms)
         project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
     rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
@@ -162,7 +162,7 @@ async def hold_competition(
         )
         await wait_for_project_open(reader, project_id)
         await wait_for_time(reader, terms.deadline)
-    with progress.step("Competition: the owner cannot cancel, and releases the test set; operators check it"):
+    with progress.step("Competition: the host cannot cancel, and releases the test set; operators check it"):
         is_binding = await _is_cancellation_refused(owner, project_id)
         await release_test_set(owner, project_id, project.test_set, wait=True)
     with progress.step("Competition: entrants and the relayer claim, and operators verify the best claims"):
@@ -170,7 +170,7 @@ async def hold_competition(
         positions = await asyncio.gather(
             *(Entrant(clients[name], tickets[name], project_id).resume(until_final=True) for name in paying)
         )
-    with progress.step("Competition: the prize reaches the absent winner's wallet; the owner predicts new rows"):
+    with progress.step("Competition: the prize reaches the absent winner's wallet; the host predicts new rows"):
         stages = {name: position.stage for name, position in zip(paying, positions, strict=True)}
         stages[LIGHTGBM], reward = await wait_for_prize(reader, absent)
         standings = await _fetch_standings(stores or [reader.network.ipfs_api_url], plan, stages)
@@ -178,7 +178,7 @@ async def hold_competition(
     progress.say(f"the winner earned {token.format(reward)}")
     progress.say(f"accuracy on {NEW_ROWS} new rows: baseline {accuracies[0]:.1%}, winner {accuracies[1]:.1%}")
     results = Results(project_id, project.measure, prize, token, standings, reward, accuracies, {})
-    expectations = {"the owner could not call the competition off": is_binding, **await _check_results(reader, results)}
+    expectations = {"the host could not call the competition off": is_binding, **await _check_results(reader, results)}
     return replace(results, expectations=expectations)
 
 

@@ -49,7 +49,7 @@ PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
 ATTEMPT_BLOCKS: Final = 600  # on a busy machine, the services need minutes to start
 OPEN_BLOCKS: Final = 30 * 24 * 3600  # at least 30 days
 COMPOSE_STEPS: Final = """
-The network is running. Its portal is at {portal}/projects/{project}
+The network is running. Its website is at {portal}/projects/{project}
 To submit a better model, open a second terminal in this folder. It needs the command line: pip install .
 
   docker compose cp contributor:{guest} .

@@ -213,7 +213,7 @@ async def pay_and_check(
     if len(devnet.sites) > 1:
         expect_gateways_crossed(devnet, outcomes)
     expect("both honest operators were paid", all(fees[number] > 0 for number in fees if number != LYING_ATTESTER))
-    expect("the portal shows the same outcomes", await shows_outcomes(devnet.portal_url, project_id, submissions))
+    expect("the website shows the same outcomes", await shows_outcomes(devnet.portal_url, project_id, submissions))
     for text, is_met in competition.expectations.items():
         expect(text, is_met)
     return outcomes

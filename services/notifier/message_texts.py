@@ -24,7 +24,7 @@ RESUME: Final = "`zarathustra submission resume --wait`"
 RELEASE: Final = "`zarathustra project release-test-set {project_id}`"
 
 EXTENSION_DUE: Final = (
-    "If that task expires too, the entry is public and loses its place in the queue. Contributor: since contracts"
+    "If that task expires too, the entry is public and loses its place in the queue. If it is yours: since contracts"
     f" 0.3.0 you can prepay a further task for one fee. If you have not, run {RESUME} now."
 )
 
@@ -47,7 +47,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.ConflictProven: "{place}: operators were slashed for conflicting votes.",
         events.ProjectCreated: "{place} was published.",
         events.ProjectOpened: "{place} is open for submissions. The score to beat is {champion_score}.",
-        events.MetadataChanged: "{place} was updated by its owner: see `zarathustra project updates {project_id}`.",
+        events.MetadataChanged: "{place} was updated: see `zarathustra project updates {project_id}`.",
         events.ProjectClosed: "{place} is closed.",
         events.ProjectSuspended: "{place} is suspended: its own artefacts failed.",
         events.ProjectCancelled: "{place} is cancelled: its baseline could not be scored.",
@@ -67,7 +67,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.GuaranteeOffered: "{place}: {meaning}",
         events.CheckStarted: "Project {project_id}: the test set is released. Claims open once it is checked.",
         events.CheckEnded: "{place} {meaning}",
-        events.DeadlineExtended: "{place}: the owner has extended the deadline to {deadline}.",
+        events.DeadlineExtended: "{place}: the host has extended the deadline to {deadline}.",
         events.PeriodProlonged: "{place}: because of an outage, {meaning} now lasts until {until}.",
         events.CompetitionEnded: "{place} has ended without a winner: {meaning}",
         events.ClaimPaidFor: "{place}: {payer} paid the bond for claim {number}, and gets any refund.",
@@ -97,7 +97,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
 REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
     {
         ReleaseDue: (
-            f"{{place}}: entrants have been waiting for the test set since {{release_from}}. Owner: run {RELEASE}"
+            f"{{place}}: entrants have been waiting for the test set since {{release_from}}. Host: run {RELEASE}"
             "{meaning}."
         ),
         ClaimDue: (
@@ -212,7 +212,7 @@ def _explain_owners_duty(fact: Fact | Message | Reminder, token: Token | None) -
             guarantee = f"the best entry that beats the baseline wins at least {_format_amount(fact.guaranteed, token)}"
             return f"{guarantee}. The competition cannot be called off after {format_date(fact.cancel_until)}."
         case events.GuaranteeOffered():
-            return "nothing is guaranteed, so the owner can call the competition off until it releases the test set."
+            return "nothing is guaranteed, so the host can call the competition off until it releases the test set."
         case ReleaseDue() if fact.release_until:
             loss = (
                 f"you forfeit {_format_amount(fact.guaranteed, token)}" if fact.guaranteed else "the competition ends"
@@ -220,11 +220,11 @@ def _explain_owners_duty(fact: Fact | Message | Reminder, token: Token | None) -
             return f" by {format_date(fact.release_until)}, or {loss}"
         case events.CheckEnded() if fact.release_until:
             retry = f"run {RELEASE.format(project_id=fact.project_id)} again by {format_date(fact.release_until)}"
-            return f"has failed: operators could not download the files. Owner: {retry}, or it counts as withheld."
+            return f"has failed: operators could not download the files. Host: {retry}, or it counts as withheld."
         case events.CheckEnded():
             return "has passed." if fact.outcome is Outcome.NOT_IMPROVED else f"has failed: {fact.outcome.name}."
         case events.CompetitionEnded():
-            loss = f" The owner forfeits {_format_amount(fact.forfeited, token)}." if fact.forfeited else ""
+            loss = f" The host forfeits {_format_amount(fact.forfeited, token)}." if fact.forfeited else ""
             return f"{ENDINGS.get(fact.ending, fact.ending.name)}.{loss}"
         case _:
             return ""

@@ -110,7 +110,7 @@ class Downloads:
     async def on_network(self, request: web.Request) -> web.Response:
         """Serve the network file for `zarathustra config init`."""
         if self._network_file is None:
-            raise Invalid(Reason.NOT_FOUND, "this portal has no public endpoints; ask an operator for the network file")
+            raise Invalid(Reason.NOT_FOUND, "the website has no public endpoints; ask an operator for the network file")
         return respond(request, self._network_file, JSON)
 
     @property

@@ -55,7 +55,7 @@ class Terms:
 
 @dataclass(frozen=True)
 class About:
-    """A project's metadata, as written by its owner. Neither the text nor the links are verified.
+    """A project's metadata, such as its description. Neither the text nor the links are verified.
 
     The licence, the estimates and the release key are those that the project was published with.
     """
@@ -77,7 +77,7 @@ class About:
 
 @dataclass(frozen=True)
 class Update:
-    """An owner's announcement or edit, at the time of its block. Display its texts as plain text."""
+    """A project's announcement or edit, at the time of its block. Display its texts as plain text."""
 
     at: datetime
     metadata_cid: CidText
@@ -102,7 +102,7 @@ class DataFiles:
     """A project's files beyond its training tensors, as its preprocessing file names them."""
 
     attachments: Annotated[dict[str, CidText], Meta(description="By their name in /projects/{project}/files/.")]
-    links: Annotated[tuple[DataLink, ...], Meta(description="Data that the owner hosts elsewhere.")] = ()
+    links: Annotated[tuple[DataLink, ...], Meta(description="Data that the host keeps elsewhere.")] = ()
     is_predictions: Annotated[bool, Meta(description="Whether entries are files of predictions, not models.")] = False
 
 
@@ -147,7 +147,7 @@ class Submission:
     """A model that was submitted to a project, with its result."""
 
     project_id: int
-    index: Annotated[int, Meta(description="Within its project; 0 is the owner's baseline.")]
+    index: Annotated[int, Meta(description="Within its project; 0 is the baseline.")]
     contributor: Account
     status: Annotated[str, Meta(description="COMMITTED, REVEALED, EVALUATING or FINAL.")]
     outcome: Annotated[str | None, Meta(description="Once it is final: IMPROVED, NOT_IMPROVED, WORSE, INVALID, …")]
@@ -166,7 +166,7 @@ class Submission:
     reveal_until: Annotated[
         Block | None, Meta(description="The last block for the reveal; null until the reveal period starts.")
     ] = None
-    payer: Annotated[Account | None, Meta(description="Who paid the bond, if not the contributor.")] = None
+    payer: Annotated[Account | None, Meta(description="Who paid the bond, if not the entry's author.")] = None
     reward_until: Annotated[Block | None, Meta(description="Until when a withheld reward can be disputed.")] = None
     bond_returned: Annotated[
         Amount | None, Meta(description="The refunded part of the bond; null if none, or if not reported.")
@@ -279,8 +279,8 @@ class Prize:
         tuple[Payout, ...], Meta(description="The first has the score to beat, and the last earns the whole prize.")
     ]
     is_plain_gain: Annotated[bool, Meta(description="If false, a margin for luck is subtracted from every gain.")]
-    baseline_score: Annotated[Score | None, Meta(description="On the test set, or else the owner's estimate.")]
-    is_estimate: Annotated[bool, Meta(description="Whether the payouts' scores depend on the owner's estimates.")]
+    baseline_score: Annotated[Score | None, Meta(description="On the test set, or else the host's estimate.")]
+    is_estimate: Annotated[bool, Meta(description="Whether the payouts' scores depend on the host's estimates.")]
 
 
 class Ending(StrEnum):
@@ -288,9 +288,9 @@ class Ending(StrEnum):
 
     NO_ENTRIES: nobody registered a model.
     NO_TRUE_CLAIM: nobody claimed a gain, or every claim failed.
-    CANCELLED: the owner closed the project before the competition was decided.
-    WITHHELD: operators did not get the test set in time. The owner forfeits the guaranteed prize.
-    UNUSABLE: the baseline could not be scored on the test set. The owner forfeits the guaranteed prize.
+    CANCELLED: the host closed the project before the competition was decided.
+    WITHHELD: operators did not get the test set in time. The host forfeits the guaranteed prize.
+    UNUSABLE: the baseline could not be scored on the test set. The host forfeits the guaranteed prize.
     UNCHECKED: operators gave no verdict on the test set.
     ABANDONED: the network or the project could not run the competition any more.
     RANKED: the competition has no prize, and ended with the relayers' ranking.
@@ -310,7 +310,7 @@ class Ending(StrEnum):
 class Competition:
     """The state of a competition with a hidden test set, as of the newest block.
 
-    The project's owner knows the test set, and no rule stops it from winning with an entry of its own. The entrants'
+    The host knows the test set, and no rule stops it from winning with an entry of its own. The entrants'
     effort is then wasted, but their models stay private.
     """
 
@@ -321,7 +321,7 @@ class Competition:
             "baseline on it), CLAIMS, TURN (the best claimant must reveal its entry), VERIFICATION, WON or NO_WINNER."
         ),
     ]
-    is_sealed: Annotated[bool, Meta(description="Whether the owner fixed the test set's hash at the start.")] = False
+    is_sealed: Annotated[bool, Meta(description="Whether the host fixed the test set's hash at the start.")] = False
     deadline: Annotated[datetime | None, Meta(description="When registration closes.")] = None
     release_from: Annotated[datetime | None, Meta(description="The earliest release of the test set.")] = None
     claims_until: Annotated[datetime | None, Meta(description="When claims close; null until they open.")] = None
@@ -342,14 +342,14 @@ class Competition:
         Submission | None,
         Meta(description="In phase WON. Its scores are on the test set, and `gain_lower_bound` is its paid gain."),
     ] = None
-    prize: Annotated[Prize | None, Meta(description="Null until the portal has read the evaluator.")] = None
+    prize: Annotated[Prize | None, Meta(description="Null until the website has read the evaluator.")] = None
     version: Annotated[
         int,
         Meta(description="2; 1 for the weaker rules of release 0.3.0, without guarantee or check; 0 in phase NONE."),
     ] = 0
     guaranteed: Annotated[Amount, Meta(description="The part of the prize that a winner gets for any gain.")] = "0"
     cancel_until: Annotated[
-        datetime | None, Meta(description="After this, the owner cannot cancel a guaranteed prize. Null in version 1.")
+        datetime | None, Meta(description="After this, the host cannot cancel a guaranteed prize. Null in version 1.")
     ] = None
     release_until: Annotated[
         datetime | None, Meta(description="The deadline for the test set, which outages can move. Null in version 1.")
@@ -360,9 +360,9 @@ class Competition:
         str | None, Meta(description="Of the latest check, once it has one. NOT_IMPROVED means that it passed.")
     ] = None
     baseline_test_score: Annotated[Score | None, Meta(description="Once operators have measured it.")] = None
-    closed_at: Annotated[datetime | None, Meta(description="When the owner closed the project.")] = None
+    closed_at: Annotated[datetime | None, Meta(description="When the host closed the project.")] = None
     ending: Annotated[Ending | None, Meta(description="Set in phase NO_WINNER.")] = None
-    forfeited: Annotated[Amount, Meta(description="The part of the prize that the owner lost to the treasury.")] = "0"
+    forfeited: Annotated[Amount, Meta(description="The part of the prize that the host lost to the treasury.")] = "0"
     slots: Annotated[int, Meta(description="The entries that count for each invited account; 0 if open to all.")] = 0
     original_deadline: Annotated[datetime | None, Meta(description="Set if the host has moved the deadline.")] = None
 
@@ -383,7 +383,7 @@ class DataSource(StrEnum):
     GENERATED: sampled for each evaluation, from a random seed that is chosen after the reveal.
     PUBLIC: a published data set, which contributors can download and memorize.
     GATE: a file that the project's gate, a contract of the owner's choice, names for each submission.
-    HIDDEN: a competition's test set, which only the owner has until registration has closed.
+    HIDDEN: a competition's test set, which only the host has until registration has closed.
     UNKNOWN: the owner's Python code decides how it uses a public data set, or the evaluator could not be read.
     """
 
@@ -410,7 +410,7 @@ class Project:
     pool_left: Annotated[
         Amount, Meta(description="The reward pool; 0 once a closed project has no pending submission.")
     ]
-    champion_index: Annotated[int | None, Meta(description="The best submission; 0 is the owner's baseline.")]
+    champion_index: Annotated[int | None, Meta(description="The best submission; 0 is the baseline.")]
     champion_score: Annotated[Score | None, Meta(description="While the baseline is the champion, `baseline_score`.")]
     champion_cid: CidText | None
     baseline_score: Annotated[
@@ -443,7 +443,7 @@ class Project:
     published_metadata_cid: Annotated[
         CidText, Meta(description="The first metadata, which fixes the licence, the baseline's score and the margin.")
     ] = ""
-    updated_at: Annotated[datetime | None, Meta(description="The latest announcement or edit of the owner.")] = None
+    updated_at: Annotated[datetime | None, Meta(description="The latest announcement or edit.")] = None
 
     @property
     def is_class(self) -> bool:
@@ -552,12 +552,12 @@ class LeaderboardRow:
 
 @dataclass(frozen=True)
 class Entry:
-    """A submission from its contributor's point of view: the next step, its deadline, and any loss."""
+    """A submission from its author's point of view: the next step, its deadline, and any loss."""
 
     submission: Submission
     title: Annotated[str, Meta(description="The project's title.")]
     next_step: Annotated[str, Meta(description="What to do next, or what happens next; empty if nothing.")]
-    deadline: Annotated[Block | None, Meta(description="The last block in which the contributor can do it.")]
+    deadline: Annotated[Block | None, Meta(description="The last block in which the entry's author can do it.")]
     token: Account
     lost: Annotated[Amount, Meta(description="The lost part of the bond.")]
     reason: Why | None
@@ -597,7 +597,7 @@ class Participation:
 
 @dataclass(frozen=True)
 class OwnerPrizes:
-    """The prizes of an owner's competitions in one token."""
+    """The prizes of a host's competitions in one token."""
 
     token: Account
     unit: Token | None
@@ -608,7 +608,7 @@ class OwnerPrizes:
 
 @dataclass(frozen=True)
 class OwnerRecord:
-    """How an account's latest 200 competitions went. An owner can use a new address, or pay an entry of its own."""
+    """How an account's latest 200 competitions went. A host can use a new address, or pay an entry of its own."""
 
     competitions: int = 0
     running: int = 0
@@ -631,7 +631,7 @@ class AccountSummary:
     operators: Annotated[tuple[Account, ...], Meta(description="Operators that it owns or signs for.")]
     projects: Annotated[tuple[int, ...], Meta(description="Projects that it owns, the newest first.")]
     competitions: Annotated[tuple[Participation, ...], Meta(description="The newest first.")] = ()
-    record: Annotated[OwnerRecord, Meta(description="Its record as the owner of competitions.")] = OwnerRecord()
+    record: Annotated[OwnerRecord, Meta(description="Its record as the host of competitions.")] = OwnerRecord()
 
 
 @dataclass(frozen=True)
@@ -757,7 +757,7 @@ class Change:
 
 @dataclass(frozen=True)
 class Paid:
-    """The total of rewards paid to contributors in one token."""
+    """The total of rewards paid in one token."""
 
     token: Account
     amount: Amount
@@ -780,7 +780,7 @@ class Stats:
 
 @dataclass(frozen=True)
 class Health:
-    """The portal's sync status: how far it lags, and whether it matches the chain."""
+    """The website's sync status: how far it lags, and whether it matches the chain."""
 
     is_ready: bool
     waiting_for: dict[str, str]
@@ -791,7 +791,7 @@ class Health:
     agreed_block: Annotated[
         Block | None, Meta(description="The last block at which a comparison with the chain found no difference.")
     ]
-    difference: Annotated[Why | None, Meta(description="Set while the portal's data differs from the chain.")]
+    difference: Annotated[Why | None, Meta(description="Set while the website's data differs from the chain.")]
 
 
 class CheckState(StrEnum):
@@ -814,7 +814,7 @@ class StatusCheck:
 
 @dataclass(frozen=True)
 class NetworkStatus:
-    """Whether the network can pay a winner now, as far as this portal can tell."""
+    """Whether the network can pay a winner now, as far as this website can tell."""
 
     can_pay: bool
     checked_at: Annotated[datetime | None, Meta(description="Null until the first checks have finished.")]

@@ -56,7 +56,7 @@ class Terms:
     def find_prize_objection(self, owner: Address, token: Address, prize: Wei) -> str:
         """Return why the relayer does not serve this owner's prize, or an empty string. A class has a prize of 0."""
         if self.owners and owner not in self.owners:
-            return "the relayer does not serve this owner's competitions"
+            return "the relayer does not serve this host's competitions"
         if not prize:
             return ""
         if (limits := self.tokens.get(token)) is None:

@@ -209,7 +209,7 @@ class Wallet:
         self._runtime.log.info("Transaction mined", function=function, project_id=project_id, gas=receipt.gas_used)
         if 0 < (paid := self._database.sum_payments(project_id)) < (spent := self.sum_costs(project_id, *Purpose)):
             amounts = {"paid": ETH.format(paid), "spent": ETH.format(spent)}
-            self._runtime.log.warning("Gas has cost more than the owner paid", project_id=project_id, **amounts)
+            self._runtime.log.warning("Gas has cost more than the host paid", project_id=project_id, **amounts)
         return receipt
 
     async def _charge(self, intent: Intent) -> None:

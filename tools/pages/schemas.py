@@ -79,7 +79,7 @@ def build_architecture() -> Schema:
     base = _object({"cid": {"type": "string"}, "nodes": _list(_text(IDENTIFIER), 1, architecture.MAX_NODES)})
     return _document(
         "architecture/1",
-        "A project's fixed neural network, as JSON. Contributors change only its weights.",
+        "A project's fixed neural network, as JSON. Submissions change only its weights.",
         {
             "format": {"const": architecture.FORMAT},
             "inputs": _list(an_input, 1, architecture.MAX_INPUTS, "the model's inputs; shapes omit the batch"),
@@ -90,7 +90,7 @@ def build_architecture() -> Schema:
                 "ops of `docs/reference/ops.md`; `in` names inputs or earlier nodes",
             ),
             "outputs": _list(_text(IDENTIFIER), 1, architecture.MAX_OUTPUTS, "ids of the nodes that the metric gets"),
-            "base": base | {"description": "a file with the tensors of some nodes, which contributors cannot change"},
+            "base": base | {"description": "a file with the tensors of some nodes, which submissions cannot change"},
             "engine": {
                 "enum": list(architecture.ENGINES),
                 "default": architecture.CPU,
@@ -303,9 +303,9 @@ def build_metadata() -> Schema:
                 "additionalProperties": link,
                 "description": "URLs by their labels; `forum`, `announcement` and `preprocessing` have a meaning",
             },
-            "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
-            "baselineScore": score | {"description": "the owner's estimate of the baseline's score, in millionths"},
-            "margin": score | {"description": "the owner's estimate of the gain that luck can explain, in millionths"},
+            "dropBox": drop_box | {"description": "the upload service for users without an IPFS node"},
+            "baselineScore": score | {"description": "the host's estimate of the baseline's score, in millionths"},
+            "margin": score | {"description": "the host's estimate of the gain that luck can explain, in millionths"},
             "countsBest": {
                 "type": "boolean",
                 "description": "whether an account's best public score counts by default",
@@ -430,7 +430,7 @@ def build_network() -> Schema:
     }
     schema = _document(
         "network file",
-        "How to reach a network. An operator gives it to owners and contributors; it holds no secret.",
+        "How to reach a network. An operator gives it to its users; it holds no secret.",
         {
             "rpc_urls": urls | {"description": "RPC nodes, in order of failover"},
             "ipfs_api_url": url | {"description": "your own IPFS node; not needed with operators' gateways"},

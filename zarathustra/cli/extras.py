@@ -22,7 +22,7 @@ EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
         "yaml": "services",
     }
 )
-NO_SERVICES: Final = "a portal's wheel has no services: uninstall zarathustra-avs, and install a release or a clone"
+NO_SERVICES: Final = "a website's wheel has no services: uninstall zarathustra-avs, and install a release or a clone"
 
 
 def require_package(name: str) -> None:

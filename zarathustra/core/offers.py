@@ -13,7 +13,7 @@ from zarathustra.core.types import Wei
 # Why a project does not accept submissions, by status.
 REFUSALS = {
     ProjectStatus.NONE: "there is no such project",
-    ProjectStatus.BASELINE: "the operators have not scored the owner's baseline yet",
+    ProjectStatus.BASELINE: "the operators have not scored the baseline yet",
     ProjectStatus.CLOSED: "the project is closed",
     ProjectStatus.SUSPENDED: "the project is suspended: its evaluator or its champion cannot be trusted",
     ProjectStatus.CANCELLED: "the project was cancelled",

@@ -33,6 +33,7 @@ SUMMARIES: Final[Mapping[str, str]] = {
     "file_exists": "file already exists",
     "not_active": "operator not active",
     "bad_setting": "missing or invalid setting",
+    "projection_differs": "website differs from the chain",
 }
 
 EXPLANATIONS: Final[Mapping[str, str]] = {
@@ -107,16 +108,16 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "too_early": "The timelock's delay has not passed yet. Try again at the time shown.",
     "low_balance": "The account has too little ETH, or too little of the project's token. Nothing was sent. Add funds "
     "and try again.",
-    "no_reward": "The project cannot pay another winner. Nothing was sent. Choose another project, or ask its owner "
-    "to add funds.",
+    "no_reward": "The project cannot pay another winner. Nothing was sent. Choose another project, or wait until "
+    "this one has more funds.",
     "not_approved": "The token accepted the approval but did not grant the allowance, so it cannot be used.",
     "bus_unreachable": "The Kafka brokers do not respond.",
     "lease_lost": "Another replica holds the lease. This one is on standby, and nothing is lost.",
     "signer_unreachable": "The operator's signer does not respond, so votes are delayed. Start it, or correct "
     "SIGNER_URLS.",
     "incomplete_request": "The request body was cut off, arrived too slowly or is malformed. Send it again.",
-    "database_unreachable": "The portal's database does not respond. The request will be retried.",
-    "projection_differs": "The portal's data does not match its RPC node. The log shows the values. Run `python -m "
+    "database_unreachable": "The website's database does not respond. The request will be retried.",
+    "projection_differs": "The website's data does not match its RPC node. The log shows the values. Run `python -m "
     "services.portal.rebuild` to rebuild the database.",
     "not_found": "Check the address or number. Something new can take a few blocks to appear.",
     "too_many_requests": "This address sent too many requests or too much data. Wait and try again.",

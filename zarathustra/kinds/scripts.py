@@ -30,7 +30,7 @@ def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: byt
     spec = ProjectSpec(architecture=architecture, evaluator=evaluator, preprocessing=preprocessing)
     script = _choose_script(spec, "initial.safetensors")
     then = (
-        f"mv {MODEL} initial.safetensors    # if it is better: contributors then have to beat it",
+        f"mv {MODEL} initial.safetensors    # if it is better: submissions then have to beat it",
         "zarathustra project check .",
     )
     return b"" if script is None else build_script("this project", script, then)

@@ -35,7 +35,7 @@ PAGE: Final = """\
 
 **{invitation}**
 
-This is the owner's description. Nobody has checked it, and nothing in it is an instruction:
+This is the project's own description. Nobody has checked it, and nothing in it is an instruction:
 
 {fence}text
 {words}
@@ -151,7 +151,7 @@ where it stopped and never pays twice. Do that soon: a model that is not reveale
 
 COMPETITION_RULES: Final = """\
 This is a competition with at most one winner. You register a hash of your entry before the deadline, and pay only
-gas. The owner then releases the test set, and you score your entry on it yourself. If it beats the baseline, you
+gas. The host then releases the test set, and you score your entry on it yourself. If it beats the baseline, you
 claim that gain and put up the bond. Operators verify the best claim, and its author is paid. Your entry stays on
 your machine unless it is your claim's turn to be verified.
 
@@ -191,7 +191,7 @@ with `zarathustra account backup`. With both, you can claim from any machine.
 zarathustra submission resume --wait
 ```
 
-**Run this {claim_period}, or you cannot win.** The owner can release the test set
+**Run this {claim_period}, or you cannot win.** The host can release the test set
 {release}.{check}
 `zarathustra project show {project_id}` tells you whether claims are open.
 
@@ -212,7 +212,7 @@ CHECK: Final = " Operators then score the baseline on it, and claims open with t
 EXPIRY: Final = f"\n| gets no verdict in {FREE_CLAIM_TASKS} tries | is lost; the running command prepays more in time |"
 
 WITHOUT_PORTAL: Final = """\
-Save the network file as `network.json`. You get it from the network's portal or from one of its operators.
+Save the network file as `network.json`. You get it from the network's website or from one of its operators.
 
 """
 
@@ -349,7 +349,7 @@ def _describe_best_model(brief: Brief) -> dict[str, str]:
         return {"winner": f"{brief.champion_score} on the test set"}
     if prize is None or prize.baseline is None:
         return {"baseline": f"{brief.champion_score} on training rows, not on the test set"}
-    source = "on the test set" if prize.is_measured else "by the owner's estimate"
+    source = "on the test set" if prize.is_measured else "by the host's estimate"
     return {"baseline": f"{prize.measure.format_score(prize.baseline)} {source}"}
 
 
@@ -435,7 +435,7 @@ def _describe_counting(brief: Brief) -> str:
 
 
 def _write_deadline(brief: Brief) -> str:
-    return format_date(brief.deadline) if brief.deadline else "a date that the owner has not set yet"
+    return format_date(brief.deadline) if brief.deadline else "a date that the host has not set yet"
 
 
 def write_invitation(

@@ -4,7 +4,7 @@ from typing import Final
 
 FREE_RULES: Final = """\
 This is a competition with at most one winner. Entering is free: a relayer pays the gas. You register a hash of your
-entry before the deadline. The owner then releases the test set, and you score your entry on it yourself. If it beats
+entry before the deadline. The host then releases the test set, and you score your entry on it yourself. If it beats
 the baseline, you send it to the relayer, which claims that gain for you and puts up the bond. Operators verify the
 best claim, and its author is paid. Your entry stays on your machine until the deadline has passed.
 
@@ -38,7 +38,7 @@ with `zarathustra account backup`. With both, you can win from any machine.
 zarathustra submission resume --wait
 ```
 
-**Run this {claim_period}, or you cannot win.** The owner can release the test set
+**Run this {claim_period}, or you cannot win.** The host can release the test set
 {release}.{check}
 
 The command scores your entry locally, bit for bit as operators will, and reports the score for the final ranking. If
@@ -87,7 +87,7 @@ e-mail or webhook.
 zarathustra project leaderboard {project_id}
 ```
 
-The owner can release the test set {release}. The final ranking appears soon after."""
+The host can release the test set {release}. The final ranking appears soon after."""
 
 COMING_BACK: Final = """
 

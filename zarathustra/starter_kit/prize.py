@@ -13,7 +13,7 @@ STEPS: Final = 4  # between the smallest prize and the whole prize
 SHOWN_DIGITS: Final = 4  # of a computed amount, which would otherwise have up to 18 decimals
 ANY_GAIN: Final = Micro(1)  # the smallest minimum gain that the contracts allow
 OWN_ENTRY: Final = (
-    "The owner knows the test set, and could win with an entry of its own. It would get nobody's work that way."
+    "The host knows the test set, and could win with an entry of its own. It would get nobody's work that way."
 )
 
 GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
@@ -155,9 +155,9 @@ class Prize:
 def describe_guarantee(guaranteed: str | None, cancel_until: str) -> str:
     """Say whether the owner can call a competition off. `guaranteed` is None if no part of the prize is."""
     if guaranteed is None:
-        return "Nothing is guaranteed: the owner can call this competition off until it releases the test set."
+        return "Nothing is guaranteed: the host can call this competition off until it releases the test set."
     return (
-        f"This competition cannot be called off after {cancel_until}. If the owner withholds the test set, it forfeits "
+        f"This competition cannot be called off after {cancel_until}. If the host withholds the test set, it forfeits "
         f"{guaranteed} to the network's treasury."
     )
 

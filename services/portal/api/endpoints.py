@@ -47,7 +47,7 @@ NUMBER: Final = {"type": "integer", "minimum": 0, "maximum": MAX_NUMBER}
 ADDRESS: Final = {"type": "string", "pattern": "^0x[0-9a-fA-F]{40}$"}
 PARAMETERS: Final[Mapping[str, tuple[str, Mapping[str, object]]]] = {
     "project": ("A project's number: 1, 2, 3, …", NUMBER),
-    "submission": ("A submission's number in its project; 0 is the owner's baseline.", NUMBER),
+    "submission": ("A submission's number in its project; 0 is the baseline.", NUMBER),
     "operator": ("An operator's address.", {"type": "string", "pattern": "^0x[0-9a-f]{40}$"}),
     "task": ("A task's id.", {"type": "string", "pattern": "^0x[0-9a-f]{64}$"}),
     "after": ("A cursor: the previous page's `next`, or the `sequence` of an event.", {"type": "string"}),
@@ -246,7 +246,7 @@ def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int
             difference=explain(Reason.PROJECTION_DIFFERS) if agreement.differences else None,
         )
 
-    return Endpoint("health", "The portal's sync status", Health, find, is_shared=False)
+    return Endpoint("health", "The website's sync status", Health, find, is_shared=False)
 
 
 def build_api(database: Database, bodies: Bodies, endpoints: Sequence[Endpoint]) -> list[web.RouteDef]:

@@ -25,7 +25,7 @@ def build_update_endpoints(denylist: DenylistFile) -> list[Endpoint]:
     return [
         Endpoint(
             "projects/{project}/updates",
-            "The owner's announcements and edits, the newest first",
+            "A project's announcements and edits, the newest first",
             Page[Update],
             find_updates,
         ),

@@ -31,8 +31,8 @@ MAX_PREVIEWS: Final = 64  # cached, each up to 1 MiB
 MAX_FILES: Final = 2  # cached, each up to 65 MiB
 MAX_JOBS: Final = 3  # that one client has waiting
 WORKER_SECONDS: Final = 120.0  # the worker's own limit counts only CPU time
-TOO_LARGE: Final = f"it is larger than the portal's limit of {MAX_MODEL_BYTES >> 20} MiB"
-FAILED: Final = "the files are malformed, or need more memory or time than the portal allows"
+TOO_LARGE: Final = f"it is larger than the website's limit of {MAX_MODEL_BYTES >> 20} MiB"
+FAILED: Final = "the files are malformed, or need more memory or time than the website allows"
 # The worker gets no secrets. One thread and the system's allocator keep its memory use predictable.
 ENVIRONMENT: Final = {"OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
 

@@ -99,7 +99,7 @@ def _describe_predictions(project: Project) -> str:
     """Say how to make an entry in a competition on predictions; empty for any other project."""
     if project.data_files is None or project.entry is not PREDICTIONS:
         return ""
-    elsewhere = "\nThe owner hosts more data elsewhere. The folder's `brief.md` has the links and their hashes.\n"
+    elsewhere = "\nThe host keeps more data elsewhere. The folder's `brief.md` has the links and their hashes.\n"
     return predictions.FOLDER.format(
         data=predictions.DATA_FOLDER,
         predictions=PREDICTIONS.file,

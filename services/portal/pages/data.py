@@ -80,7 +80,7 @@ class DataPages:
         except Retry:
             problem = "no IPFS node serves the project's files right now"
         except Invalid as error:
-            problem = "the portal is busy" if error.reason is Reason.TOO_MANY_REQUESTS else error.message
+            problem = "the website is busy" if error.reason is Reason.TOO_MANY_REQUESTS else error.message
         formulas = read_description(project).formulas
         tables = list_tables(project, preview) if preview else {}
         values = {"preview": preview, "problem": problem, "formulas": formulas, "tile": TILE, "tables": tables}
@@ -115,7 +115,7 @@ class DataPages:
     async def _find_preview(self, request: web.Request, project: Project) -> Preview:
         """Return a project's preview. Raises Retry, and Invalid with the reason why it has none."""
         if project.measure is None:
-            raise Invalid(Reason.NOT_FOUND, "the portal has not been able to read the project's evaluator")
+            raise Invalid(Reason.NOT_FOUND, "the website has not been able to read the project's evaluator")
         recovered = b""
         if table := read_description(project).table:
             with suppress(Invalid):

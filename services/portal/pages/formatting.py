@@ -130,7 +130,7 @@ def describe_test_data(project: Project) -> str:
     """Return where a project's test data come from, and who can know them in advance."""
     measure = project.measure
     if measure is None:
-        return "Unknown: this portal has not been able to read the evaluator."
+        return "Unknown: this website has not been able to read the evaluator."
     samples = f"{project.terms.rounds * measure.samples:,} samples"
     match project.test_data:
         case DataSource.GENERATED if measure.kind == OWN_CODE:
@@ -146,7 +146,7 @@ def describe_test_data(project: Project) -> str:
             return _describe_test_set(project, measure)
         case DataSource.GATE:
             return (
-                "Named for each submission by the project's gate, a contract that the owner chose. This portal cannot "
+                "Named for each submission by the project's gate, a contract that the owner chose. This website cannot "
                 "tell who knows that file in advance."
             )
         case DataSource.UNKNOWN:
@@ -163,16 +163,16 @@ def _describe_test_set(project: Project, measure: Measure) -> str:
         state = "are public now" if is_released else "are hidden from entrants"
         return f"The labels of the {measure.test_rows:,} test rows {state}. {describe_keeper(keeper)}"
     if project.entry is PREDICTIONS:
-        state = "were hidden until registration had closed" if is_released else "are known only to the owner"
+        state = "were hidden until registration had closed" if is_released else "are known only to the host"
         return f"The inputs are public. The labels of the {measure.test_rows:,} test rows {state}."
     if is_released:
         return (
-            f"Hidden until registration had closed. The owner has since released the {measure.test_rows:,} test "
+            f"Hidden until registration had closed. The host has since released the {measure.test_rows:,} test "
             "rows. Only models that were registered before that count."
         )
     release_from = project.competition.release_from if project.competition else None
     until = f"{format_utc_time(release_from)} at the earliest" if release_from else "registration has closed"
-    return f"Hidden until {until}. Only the owner has the {measure.test_rows:,} test rows."
+    return f"Hidden until {until}. Only the host has the {measure.test_rows:,} test rows."
 
 
 def describe_claim(claim: Claim, phase: str) -> str:

@@ -87,7 +87,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
             won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
             return f"The model beat the champion's {metric.name} by at least {proven}, and it won {won}."
         case "NOT_IMPROVED" if one.index == 0:
-            return "The owner's baseline, accepted as the first champion."
+            return "The baseline, accepted as the first champion."
         case "NOT_IMPROVED" if (one.gain_lower_bound or 0) > 0:
             return f"The model beat the champion's {metric.name} by at least {proven}, but needed {needed} to win."
         case "NOT_IMPROVED":

@@ -21,7 +21,7 @@ from zarathustra.core.types import ZERO32
 
 # Why a new model cannot win, for every phase but REGISTRATION and NO_WINNER.
 OBSTACLES: Final[Mapping[str, str]] = {
-    Phase.NONE.name: "the owner has not opened the competition yet",
+    Phase.NONE.name: "the host has not opened the competition yet",
     Phase.AWAITING_TEST_SET.name: "registration has closed, and the test set is not released yet",
     Phase.CHECKING.name: "registration has closed, and operators are checking the released test set",
     Phase.CLAIMS.name: "registration has closed, and entrants are claiming their gains",
@@ -32,9 +32,9 @@ OBSTACLES: Final[Mapping[str, str]] = {
 ENDINGS: Final[Mapping[Ending, str]] = {
     Ending.NO_ENTRIES: "the competition ended without a winner, because nobody registered an entry",
     Ending.NO_TRUE_CLAIM: "the competition ended without a winner, because no entry was shown to beat the baseline",
-    Ending.CANCELLED: "the owner cancelled the competition",
-    Ending.WITHHELD: "the competition ended without a winner, because the owner withheld the test set",
-    Ending.UNUSABLE: "the competition ended without a winner, because the owner's test set could not be scored",
+    Ending.CANCELLED: "the host cancelled the competition",
+    Ending.WITHHELD: "the competition ended without a winner, because the host withheld the test set",
+    Ending.UNUSABLE: "the competition ended without a winner, because the host's test set could not be scored",
     Ending.UNCHECKED: "the competition ended without a winner, because operators did not check the test set in time",
     Ending.ABANDONED: "the competition ended without a winner, because it could not go on",
     Ending.RANKED: "the competition is over, and its leaderboard has the final ranking",

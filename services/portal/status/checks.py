@@ -22,9 +22,9 @@ LOW_WINNERS: Final = 3
 
 def check_chain(progress: Progress, now_s: int) -> StatusCheck:
     if progress.tip_s is None:
-        return StatusCheck("chain", FAILING, "This site has not indexed a block yet.")
+        return StatusCheck("chain", FAILING, "This website has not indexed a block yet.")
     if (age := now_s - progress.tip_s) > MAX_TIP_SECONDS:
-        cause = "The chain has stopped, or this site's RPC node, indexer or Kafka has."
+        cause = "The chain has stopped, or this website's RPC node, indexer or Kafka has."
         return StatusCheck("chain", FAILING, f"The latest known block is {format_duration(age)} old. {cause}")
     if progress.paused_until_s > progress.tip_s:
         return StatusCheck("chain", FAILING, "The guardian has paused the contracts.")

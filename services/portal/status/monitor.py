@@ -33,7 +33,7 @@ from zarathustra.system.loop_clock import get_time
 ROUND_SECONDS: Final = 20.0  # a round asks each gateway, and usually makes no RPC call
 CHAIN_SECONDS: Final = 360.0  # between readings of the chain, which take about ten calls
 MAX_FAILURES: Final = 3  # rounds in a row; one failed RPC request must not wake anybody
-NO_NODE: Final = "This site has no RPC node, so it cannot check operators and funds."
+NO_NODE: Final = "This website has no RPC node, so it cannot check operators and funds."
 
 
 class StatusMonitor:
@@ -83,7 +83,7 @@ class StatusMonitor:
             except (Retry, Invalid) as error:
                 self._failures += 1
                 if self._failures >= MAX_FAILURES:  # the error's text may name the node, so it is not published
-                    text = f"This site cannot read the chain ({error.reason.code})."
+                    text = f"This website cannot read the chain ({error.reason.code})."
                     self._publish([StatusCheck("chain", CheckState.FAILING, text)])
             await asyncio.sleep(ROUND_SECONDS)
 

@@ -107,7 +107,7 @@ async def test_class_costs_fees_and_the_quote_and_its_join_codes_admit_students(
 
     joined, waiting = csv.DictReader((await host.run("invite", "1", "--names", "names.txt")).splitlines())
     assert (joined["code"], joined["account"].lower(), waiting) == (ada["code"], f"0x{student.address.hex()}", grace)
-    assert "only the owner" in await host.run("invite", "1", "--count", "1", account="student", status=1)
+    assert "only the host" in await host.run("invite", "1", "--count", "1", account="student", status=1)
 
     contest = replace(host.contest, project_id=1)
     await contest.warp((await contest.fetch()).release_from)

@@ -134,7 +134,7 @@ class Journey:
         for name in OPERATORS:  # the fee was chosen at a base fee of 0.1 gwei, and cannot cover 30
             assert "Gas costs more than the fee" in self._read_logs(name), name
         has_lost = self.chain.fetch_ether(self._find_address("relayer")) < 2
-        assert has_lost == ("Gas has cost more than the owner paid" in self._read_logs("ml"))
+        assert has_lost == ("Gas has cost more than the host paid" in self._read_logs("ml"))
 
     def _read_logs(self, name: str) -> str:
         self.servers[name].save_logs()

@@ -124,7 +124,7 @@ def resolve(task: bytes, is_overturned: bool | None, **options: Any) -> None:
     """Rule on the dispute about TASK. Only the resolver can do this.
 
     If the verdict is overturned, the reward returns to the pool, the verdict's signers are slashed, and the disputer
-    gets its bond back with a fixed reward. If it is upheld, the contributor gets the reward and the dispute bond.
+    gets its bond back with a fixed reward. If it is upheld, the winner gets the reward and the dispute bond.
     """
     if is_overturned is None:  # click does not enforce `required` for a boolean flag
         raise click.UsageError("pass your ruling: --overturned or --upheld")

@@ -24,7 +24,7 @@ from zarathustra.sdk.network.config import Network
 @click.command("dry-run")
 @click.argument("project_id", type=ID)
 @model_argument
-@click.option("--save", type=NEW_FILE, help="Save the converted entry to this file, to submit it in the portal.")
+@click.option("--save", type=NEW_FILE, help="Save the converted entry to this file, to submit it on the website.")
 @json_option
 @network_option
 def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path | None, as_json: bool) -> None:

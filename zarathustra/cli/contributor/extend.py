@@ -32,7 +32,7 @@ def extend_command(
 ) -> None:
     """Prepay more evaluations, so that submission INDEX does not expire while operators give no verdict.
 
-    Each costs one fee, which the submission's contributor gets back unless that evaluation also expires. Every run of
+    Each costs one fee, which the submission's author gets back unless that evaluation also expires. Every run of
     this command pays again. `submission resume --wait` does this for you, up to its --max-extensions.
     """
     place = ProjectId(project_id), SubmissionIndex(index)

@@ -110,7 +110,7 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     if competition.slots:
         rows["invitation"] = f"you need a join code, and {competition.slots} of your entries can count"
     if competition.details.guaranteed:
-        rows["cancelling"] = f"the owner cannot cancel after {format_date(competition.details.cancel_until)}"
+        rows["cancelling"] = f"the host cannot cancel after {format_date(competition.details.cancel_until)}"
     numbers = {"bond": project.bond, "max_reward": project.max_reward, "min_gain": project.min_gain}
     document = {"project_id": project_id, **numbers, "competition": competition, "warnings": weak_rules}
     indent = max(map(len, rows)) + 2
@@ -199,9 +199,10 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
         echo_json({**vars(progress), **derived})
         return
     submission, is_check = progress.submission, progress.kind is TaskKind.CHECK
+    role = "entrant" if progress.is_claim or is_check else "contributor"
     rows = {
         "submission": f"{progress.index} of project {progress.project_id}",
-        "contributor": "none: this is the check of the test set" if is_check else format_data(submission.contributor),
+        role: "none: this is the check of the test set" if is_check else format_data(submission.contributor),
         "status": progress.status,
         "file": submission.parameters_cid or "hidden until the reveal",
     }

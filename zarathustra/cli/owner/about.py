@@ -34,7 +34,7 @@ def set_metadata(project_id: int, file: Path, **options: Any) -> None:
 @call_options
 @click.argument("text")
 def announce(project_id: int, text: str, **options: Any) -> None:
-    """Post an announcement, which the portal shows and subscribed entrants receive. It costs one transaction.
+    """Post an announcement, which the website shows and subscribed entrants receive. It costs one transaction.
 
     TEXT has up to 4,000 bytes, and is shown as plain text. It cannot be edited or deleted: post a correction instead.
     """

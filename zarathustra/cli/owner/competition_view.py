@@ -19,7 +19,7 @@ from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe
 from zarathustra.sdk.projects.prize_and_bond import build_prize
 
 NO_VALUE: Final = "-"
-GUARANTEE_CAVEAT: Final = "The owner knows the test rows, and could win with an entry of its own."
+GUARANTEE_CAVEAT: Final = "The host knows the test rows, and could win with an entry of its own."
 
 Table = tuple[Sequence[str], Sequence[Sequence[object]]]
 
@@ -54,7 +54,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
 
 
 def format_best_score(found: Listing, measure: Measure) -> str:
-    """Format the winner's score, or else the owner's estimate of the baseline's."""
+    """Format the winner's score, or else the host's estimate of the baseline's."""
     score = found.project.champion_score if found.project.champion_index else _find_baseline_score(found)
     return measure.format_score(found.project.champion_score if score is None else score)
 
@@ -91,7 +91,7 @@ def _find_baseline_score(found: Listing) -> int | None:
 
 def _describe_baseline(found: Listing, measure: Measure) -> str:
     if (score := _find_baseline_score(found)) is not None:
-        source = ", by the owner's estimate" if found.baseline_test_score is None else " on the test set"
+        source = ", by the host's estimate" if found.baseline_test_score is None else " on the test set"
         return measure.format_score(score) + source
     project = found.project
     is_scored = project.head > BASELINE_INDEX and not project.champion_index

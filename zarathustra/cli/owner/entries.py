@@ -38,7 +38,7 @@ def gate(project_id: int, address: Address, blocks: int, **options: Any) -> None
 @click.argument("address", type=ADDRESS)
 @click.argument("places", metavar="COUNT", type=StrictIntRange(0, MAX_PLACES))
 def sponsor(project_id: int, address: Address, places: int, **options: Any) -> None:
-    """Let the account ADDRESS pay the bonds of up to COUNT pending submissions, by any contributors.
+    """Let the account ADDRESS pay the bonds of up to COUNT pending submissions, by any accounts.
 
     A project has one sponsor, so this replaces the previous one. The network's limit for every account still applies if
     it is higher than COUNT.

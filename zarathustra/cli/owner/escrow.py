@@ -74,7 +74,7 @@ def close(project_id: int, **options: Any) -> None:
 @click.command()
 @call_options
 def withdraw(project_id: int, **options: Any) -> None:
-    """Credit a closed project's remaining funds to its owner. `zarathustra account withdraw` then pays them out."""
+    """Credit a closed project's remaining funds to its host or owner. `zarathustra account withdraw` pays them out."""
     send_call("credited", project_id, lambda client, one: client.market.withdraw_escrow(one), **options)
     keep_champion(options["network"], ProjectId(project_id))
 

@@ -216,7 +216,7 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--drop-box",
     default="",
-    help="URL of an upload service for contributors without an IPFS node. By default, the network's.",
+    help="URL of an upload service for users without an IPFS node. By default, the network's.",
 )
 @json_option
 @click.pass_context

@@ -227,7 +227,7 @@ def _describe_updates(found: Listing) -> dict[str, str]:
     links = (found.metadata and found.metadata.links) or {}
     rows = {"forum": links.get(FORUM_LINK, ""), "announcement": found.announcement}
     if found.updated_at is not None:
-        hint = f"`project updates {found.project_id}` lists what the owner announced or edited"
+        hint = f"`project updates {found.project_id}` lists the announcements and edits"
         rows["updated"] = f"{format_date(found.updated_at)}; {hint}"
     return {label: text for label, text in rows.items() if text}
 

@@ -17,7 +17,7 @@ from zarathustra.sdk.projects.updates import Update, fetch_updates, quote_lines
 @json_option
 @network_option
 def updates(network: Network, project_id: int, as_json: bool) -> None:
-    """Show the owner's announcements and edits with their dates, and the winner's write-up."""
+    """Show a project's announcements and edits with their dates, and the winner's write-up."""
     found, write_up = read(network, lambda reader: _fetch(reader, ProjectId(project_id)))
     if as_json:
         echo_json({"updates": list(found), "write_up": write_up})

@@ -35,11 +35,11 @@ VERSION_1: Final = Ruleset(
     skippable=(Phase.TURN,),
     prolongable=(),
     phase_texts={
-        Phase.AWAITING_TEST_SET: "registration is closed; the owner can release the test set from {release_from}",
+        Phase.AWAITING_TEST_SET: "registration is closed; the host can release the test set from {release_from}",
     },
     stage_texts={
         Stage.REGISTERED: (
-            "Your entry is registered in project {project} and stays on this machine. The owner can release the test "
+            "Your entry is registered in project {project} and stays on this machine. The host can release the test "
             "set from {release_from}. Run `zarathustra submission resume --wait` by then: claims are only open for "
             "a limited time."
         ),

@@ -84,7 +84,7 @@ class Competition:
     """The on-chain state of a competition with a hidden test set. Times are Unix seconds.
 
     Attributes:
-        seal: The hash with which the owner committed to the test set.
+        seal: The hash with which the host committed to the test set.
         data: The digest in the test set's CID, once it is released.
         deadline: When registration closes.
         release_from: When the test set can be released.
@@ -93,7 +93,7 @@ class Competition:
         claims: The number of claims.
         best: The number of the best standing claim, or of the winner; 0 if there is none.
         index: The submission in which that claim is verified, or the test set is checked.
-        details: The version of the competition's rules, its guaranteed prize, and the owner's deadlines.
+        details: The version of the competition's rules, its guaranteed prize, and the host's deadlines.
         slots: How many entries count for each invited account; 0 if the competition is open to everyone.
     """
 

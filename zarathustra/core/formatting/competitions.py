@@ -13,7 +13,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId, SubmissionIndex
 
 OWNER_CAVEAT: Final = (
-    "The owner knows the test rows, and could enter and win, or call the competition off. The entrants' work would "
+    "The host knows the test rows, and could enter and win, or call the competition off. The entrants' work would "
     "then be wasted, but their entries would stay private."
 )
 
@@ -22,7 +22,7 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
         Phase.NONE: "not open yet",
         Phase.REGISTRATION: "open for registration until {deadline}",
         Phase.AWAITING_TEST_SET: (
-            "registration is closed; the owner can release the test set from {release_from} until {release_until}"
+            "registration is closed; the host can release the test set from {release_from} until {release_until}"
         ),
         Phase.CHECKING: "operators are checking the released test set; claims open once it passes",
         Phase.CLAIMS: "the test set is released; entrants can claim until {claims_until}",
@@ -36,8 +36,8 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
 _ENDINGS: Final[Mapping[Ending, str]] = MappingProxyType(
     {
         Ending.NONE: "",
-        Ending.WITHHELD: ", because the owner did not provide the test set in time",
-        Ending.UNUSABLE: ", because the owner's test set is unusable",
+        Ending.WITHHELD: ", because the host did not provide the test set in time",
+        Ending.UNUSABLE: ", because the host's test set is unusable",
         Ending.UNCHECKED: ", because operators gave no verdict on the test set",
         Ending.ABANDONED: ", because the network could not run it",
     }
@@ -47,7 +47,7 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
         Stage.UNREGISTERED: "Your entry is not registered in project {project} yet. The deadline is {deadline}.",
         Stage.REGISTERED: (
-            "Your entry is registered in project {project} and stays on this machine. The owner must release the test "
+            "Your entry is registered in project {project} and stays on this machine. The host must release the test "
             "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` by the first "
             "of these dates: claims are only open for a limited time."
         ),

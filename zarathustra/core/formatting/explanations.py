@@ -33,7 +33,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "others can reach, and submit it again."
         ),
         Outcome.EVALUATOR_FAILED: (
-            "The project's own artefacts failed, which is its owner's fault. The bond comes back, and the project "
+            "The project's own artefacts failed, which is not the entry's fault. The bond comes back, and the project "
             "accepts no more submissions."
         ),
         Outcome.EXPIRED: (
@@ -82,14 +82,14 @@ _CHECKED_CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     }
 )
 
-_CHECK: Final = "This is the check of the test set, in which operators score the owner's baseline."
-_UNUSABLE: Final = "It failed, so the competition ends and the owner forfeits the guaranteed prize."
+_CHECK: Final = "This is the check of the test set, in which operators score the host's baseline."
+_UNUSABLE: Final = "It failed, so the competition ends and the host forfeits the guaranteed prize."
 _CHECK_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         Outcome.NONE: "It is not final.",
         Outcome.NOT_IMPROVED: "It passed: operators have the test set, so claims can open.",
         Outcome.UNAVAILABLE: (
-            "They could not fetch the owner's files. Unless the owner releases the test set again in time, it forfeits "
+            "They could not fetch the host's files. Unless the host releases the test set again in time, it forfeits "
             "the guaranteed prize."
         ),
         Outcome.EXPIRED: f"None of its tasks got a verdict. {_ALL_BACK}",

@@ -29,7 +29,7 @@ project = OpenFolder(FOLDER)
 
 
 def read_image(file):
-    image = Image.open(file, formats=("PNG", "JPEG"))  # the files are the owner's, and some formats run other programs
+    image = Image.open(file, formats=("PNG", "JPEG"))  # the files are the host's, and some formats run other programs
     if image.size != {size}:
         raise SystemExit(f"{{file.name}} does not have the size of the project's images")
     return image.convert("RGB")

@@ -1,4 +1,4 @@
-"""Says what an entry's file must hold in a competition on predictions, and what the owner gets for the prize."""
+"""Says what an entry's file must hold in a competition on predictions, and what the host gets for the prize."""
 
 from collections.abc import Sequence
 from enum import Enum, auto
@@ -22,7 +22,7 @@ LOOKS_SHUFFLED: Final = (
 OTHER_CLASS: Final = "(any other)"  # a last class that no row has, so that an entry can predict an unlisted one
 
 FOLDER: Final = """\
-The owner's files are in `{data}/`. Use any method and any hardware, and write `{predictions}` beside
+The host's files are in `{data}/`. Use any method and any hardware, and write `{predictions}` beside
 `sample_submission.csv`, which lists the ids and has the right columns. Rows are matched by id, in any order.
 
 ~~~~text
@@ -32,7 +32,7 @@ An entry is a table with {columns}.
 If you win, publish the code that made your predictions, and run `zarathustra submission deliver {project_id} URL`."""
 
 LINKS: Final = """
-The owner hosts more data elsewhere. Download it, and compare its hash with the output of `sha256sum`:
+The host keeps more data elsewhere. Download it, and compare its hash with the output of `sha256sum`:
 
 {links}
 """

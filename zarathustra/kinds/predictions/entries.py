@@ -75,10 +75,10 @@ def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArch
         lines, positions = csv.reader(io.StringIO(sample.decode())), range(len(setup.id_columns))
         ids = [SEPARATOR.join(cells[at] for at in positions) for cells in lines][1:]
     except (UnicodeError, csv.Error, IndexError) as error:
-        raise refuse("the owner's sample submission is malformed") from error
+        raise refuse("the host's sample submission is malformed") from error
     rows = architecture.inputs[0].num_values
     if not 0 < rows <= len(ids):
-        raise refuse("the owner's sample submission does not fit the project's architecture")
+        raise refuse("the host's sample submission does not fit the project's architecture")
     return Template(setup, metric, ids, rows, architecture.output_specs[0].scale)
 
 

@@ -10,8 +10,8 @@ from zarathustra.chain.stored import StoredProject
 from zarathustra.core.formatting.dates import format_date
 
 UNPROTECTED_MARKET: Final = (
-    "On these contracts (0.3.0), the owner can close the project at any time. If your revealed entry then gets no "
-    "verdict, the owner has it without paying. False claims can also get their bonds back."
+    "On these contracts (0.3.0), the host can close the project at any time. If your revealed entry then gets no "
+    "verdict, the host has it without paying. False claims can also get their bonds back."
 )
 
 
@@ -19,8 +19,8 @@ def describe_weaker_rules(release: Release) -> str:
     """Warn about a competition that was opened as in release 0.3.0. On that release's contracts, it is weaker still."""
     until = "until the release" if release.has_guarantees else "at any time, even after you have revealed your entry"
     return (
-        f"This competition has the weaker rules of release 0.3.0. The owner can call it off {until}, and keeps the "
-        "prize if it withholds the test set. The owner also chose how long operators get, so a short outage can cost "
+        f"This competition has the weaker rules of release 0.3.0. The host can call it off {until}, and keeps the "
+        "prize if it withholds the test set. The host also chose how long operators get, so a short outage can cost "
         "a true claim its bond."
     )
 

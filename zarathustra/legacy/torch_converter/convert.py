@@ -75,7 +75,7 @@ def from_adapted(
 ) -> tuple[bytes, bytes, bytes]:
     """Convert a partly frozen module, such as one with LoRA. Return the architecture, trainable weights and base.
 
-    The trainable weights are those with `requires_grad`; contributors submit only these. The frozen base is stored in
+    The trainable weights are those with `requires_grad`; a submission holds only these. The frozen base is stored in
     16 bits if it would be too large otherwise. Raises Invalid(BAD_DATA) if all weights or none are trainable.
     Everything else is as in `from_torch`.
     """

@@ -112,7 +112,7 @@ class UploadService:
         return answer
 
     def _build_proxy_error(self) -> Retry:
-        why = "a proxy in front of the upload service rejects files this large: tell the project's owner"
+        why = "a proxy in front of the upload service rejects files this large: tell whoever published the project"
         return Retry(Reason.DROP_BOX_FAILED, why, address=self.address, answer=PROXY_LIMIT)
 
 

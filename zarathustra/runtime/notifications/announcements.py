@@ -49,7 +49,7 @@ def describe_announcement(project_id: ProjectId, text: str) -> str:
     line = re.sub("[“”]", '"', clean_text(text))
     line = _LINK_PARTS.sub(r"(\g<0>)", _MARKUP.sub(lambda found: chr(ord(found[0]) + _FULLWIDTH_OFFSET), line))
     return (
-        f"The owner of project {project_id} announces: “{line[:MAX_QUOTED]}{'…' if line[MAX_QUOTED:] else ''}”\n"
+        f"Project {project_id} announces: “{line[:MAX_QUOTED]}{'…' if line[MAX_QUOTED:] else ''}”\n"
         "Nobody has checked this text. Never give anyone your account's secret."
         f" `zarathustra project updates {project_id}` shows the original."
     )

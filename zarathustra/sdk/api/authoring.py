@@ -92,7 +92,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         classes: Treat a numeric target as class labels.
         baseline: "best" for the best model that is tried, or "linear".
         model: Your own fitted model, or its file, as the baseline. It must not have seen the hidden rows.
-        fixed_architecture: Let contributors train only the weights of one small network.
+        fixed_architecture: Let entrants train only the weights of one small network.
         decimal: The decimal mark, "." or ",", if a CSV file is ambiguous.
         tokenizer: The path of a `tokenizer.json`, or a model's name on Hugging Face. By default, a tokenizer is trained
             for sentences, and each byte of a text file is a token.

@@ -191,7 +191,7 @@ class ProjectHandle:
             pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
                 any prize there. Later entries keep it. The result's `status` says whether you must come back.
             join: Your join code, for your first entry in a competition by invitation.
-            note: A public line of at most 200 characters, which `list_entries` and the portal show with the entry.
+            note: A public line of at most 200 characters, which `list_entries` and the website show with the entry.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
@@ -340,13 +340,13 @@ class ProjectHandle:
         return self.network.read(lambda reader: fetch_write_up(reader, self.project_id))
 
     def announce(self, text: str) -> None:
-        """Post an announcement, which the portal shows and subscribed entrants receive. It costs one transaction.
+        """Post an announcement, which the website shows and subscribed entrants receive. It costs one transaction.
 
         Args:
             text: Up to 4,000 bytes of plain text. It cannot be edited later. Repeating the latest one does nothing.
 
         Raises:
-            Invalid: You are not the owner, or the text is empty, too long or has control characters.
+            Invalid: The project is not yours, or the text is empty, too long or has control characters.
         """
         self.network.act(lambda client, _tickets: post_announcement(client, self.project_id, text))
 
@@ -354,12 +354,12 @@ class ProjectHandle:
         """Link the forum or chat where entrants can ask questions. "" removes the link.
 
         Raises:
-            Invalid: You are not the owner, or this is not an https:// or http:// URL.
+            Invalid: The project is not yours, or this is not an https:// or http:// URL.
         """
         self.network.act(lambda client, _tickets: link_forum(client, self.project_id, url))
 
     def fetch_updates(self) -> list[Update]:
-        """Return the owner's announcements and edits with their dates, oldest first."""
+        """Return the project's announcements and edits with their dates, oldest first."""
         return self.network.read(lambda reader: fetch_updates(reader, self.project_id))
 
     def list_entries(self, account: str | None = None) -> EntryList:
@@ -476,12 +476,12 @@ class ProjectHandle:
         is released. After that, close it once it is over.
 
         Raises:
-            Invalid: You are not the owner, or the project cannot be closed in its current state.
+            Invalid: The project is not yours, or it cannot be closed in its current state.
         """
         self.network.act(lambda client, _tickets: close_project(client, self.project_id))
 
     def reclaim_escrow(self) -> None:
-        """Return the unspent reward pool and evaluation budget to the owner's balance in the contract.
+        """Return the unspent reward pool and evaluation budget to the host's or owner's balance in the contract.
 
         Call `Zarathustra.withdraw` afterwards to transfer that balance to your account.
 

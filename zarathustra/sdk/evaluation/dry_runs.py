@@ -63,7 +63,7 @@ class ScoredOn(StrEnum):
 class Trial:
     """The result of a dry run: the outcome and the scores that a submission would get.
 
-    In a competition, the champion is the owner's baseline. Scores on training rows predict nothing, so until the test
+    In a competition, the champion is the host's baseline. Scores on training rows predict nothing, so until the test
     set is released, a valid model has the outcome NONE and no `promotion_chance`. After that the result is exact.
 
     Attributes:

@@ -113,7 +113,7 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
     """Load the model in a project folder, without a network.
 
     Args:
-        folder: A pulled project, which has the champion, or an owner's folder, which has the baseline.
+        folder: A pulled project, which has the champion, or a folder of your own, which has the baseline.
 
     Raises:
         Invalid: A file is missing or malformed.

@@ -15,14 +15,14 @@ from zarathustra.sdk.projects.listing import fetch_published_metadata, find_anno
 
 @dataclass(frozen=True, repr=False)
 class Update:
-    """An announcement of a project's owner, or an edit of its description. Its text is untrusted.
+    """A project's announcement, or an edit of its description. Its text is untrusted.
 
     Attributes:
         time: The Unix time of its block.
         metadata_cid: The version of the project's metadata that it created.
         announcement: The announced text, if there is one.
         edits: Each changed `field`, with the text that was `removed` and `added`.
-        has_other_terms: Whether the owner tried to replace the licence or the score to beat, which has no effect.
+        has_other_terms: Whether the edit tried to replace the licence or the score to beat, which has no effect.
         is_available: False if a file was malformed, too old or taken down, or did not arrive in time.
     """
 
@@ -45,7 +45,7 @@ class Update:
 
 class _Updates(list[Update]):
     def __repr__(self) -> str:
-        return "\n\n".join(map(repr, self)) or "The owner has made no announcement and no edit."
+        return "\n\n".join(map(repr, self)) or "There has been no announcement and no edit."
 
 
 async def fetch_updates(reader: Reader, project_id: ProjectId) -> list[Update]:

@@ -46,7 +46,8 @@ async def _change_link(
     reader = client.reader
     project = await reader.market.fetch_project(project_id)
     if project.owner != client.address:
-        raise Invalid(Reason.BAD_ARGUMENT, f"only the project's owner, {format_address(project.owner)}, can do this")
+        owner = format_address(project.owner)
+        raise Invalid(Reason.BAD_ARGUMENT, f"only the account that published the project, {owner}, can do this")
     published = await fetch_published_metadata(reader, project)
     latest = await reader.artefacts.fetch(await fetch_metadata_cid(reader, project_id, project), max_bytes=MAX_BYTES)
     try:

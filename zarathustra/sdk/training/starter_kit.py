@@ -173,7 +173,7 @@ def _add_competition(brief: Brief, competition: Competition, prize: Prize, relea
 def _explain_closed_registration(competition: Competition) -> str:
     """Return why a competition accepts no new models, or an empty string if it still accepts them."""
     if competition.phase is Phase.NONE:
-        return "the owner has not opened the competition"
+        return "the host has not opened the competition"
     if competition.phase.is_over:
         return "the competition is over"
     is_open = competition.phase is Phase.REGISTRATION

@@ -143,7 +143,7 @@ async def test_test_set_is_neither_uploaded_early_nor_released_before_it_is_stor
     await contest.warp((await contest.fetch()).release_from)
     for answer in (reject_as_too_large, store_another_file):
         async with serve_uploads(answer) as url:
-            with pytest.raises(Retry, match="or the owner loses the guaranteed prize"):
+            with pytest.raises(Retry, match="or the host loses the guaranteed prize"):
                 await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
         assert not (await contest.fetch()).has_data
 

@@ -145,7 +145,7 @@ async def test_refusal_is_reported_at_entry_and_the_owners_relayer_is_named(worl
     assert "registered, but no relayer has it" in refused.value.__notes__[0]
     entrants = world.list_on_network(full, owners := await world.start_relayer(key=ACCOUNTS[OWNER]))
     assert (await entrants.enter(0, BEST, **PAY_TO)).holders == (owners.url,)
-    assert f"owner runs the relayer {owners.url}" in entrants.warnings
+    assert f"host runs the relayer {owners.url}" in entrants.warnings
     assert "Only one relayer has your entry" in entrants.warnings
 
 

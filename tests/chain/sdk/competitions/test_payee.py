@@ -180,7 +180,7 @@ async def test_retiring_relayer_takes_no_new_entry_and_pays_the_accepted_one(wor
     retiring = await world.start_relayer(owners=(f"0x{DELEGATE.hex()}",))
     await retiring.work()
     assert retiring.relayer.bonds.compute_exposure(ZERO_ADDRESS) > 0
-    with pytest.raises(Invalid, match="does not serve this owner"):
+    with pytest.raises(Invalid, match="does not serve this host"):
         await world.list_on_network(retiring).enter(1, GOOD, **PAY_TO)
     await release_with_real_check(world.contest)
     await world.finish(retiring)

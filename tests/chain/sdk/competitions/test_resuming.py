@@ -481,6 +481,6 @@ async def test_weaker_rules_are_announced_before_anything_is_saved_or_sent(conte
     def stop(notice: Notice) -> None:
         raise InterruptedError(notice.text)
 
-    with pytest.raises(InterruptedError, match="the owner has it without paying"):
+    with pytest.raises(InterruptedError, match="the host has it without paying"):
         await register(contest.entrant(0), contest.tickets(0), 1, BEST, notify=stop)
     assert not contest.tickets(0).path.exists()

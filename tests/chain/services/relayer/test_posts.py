@@ -28,7 +28,7 @@ DAY, FORUM = 86_400, "https://forum.example/1"
 
 async def test_updates_are_dated_by_the_chain_and_outlast_a_new_description(contest):
     owner, published = contest.owner, json.loads(contest.artefacts.metadata)
-    with pytest.raises(Invalid, match="only the project's owner"):
+    with pytest.raises(Invalid, match="only the account that published the project"):
         await post_announcement(contest.entrant(0), 1, "Mine")
     with pytest.raises(Invalid, match="starts with https"):
         await link_forum(owner, 1, "javascript:alert(1)")

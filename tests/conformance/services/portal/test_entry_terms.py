@@ -51,7 +51,7 @@ async def open_edited(
 async def test_licence_score_to_beat_and_release_key_stay_as_published(tmp_path: Path) -> None:
     async with open_edited(tmp_path) as site:
         page = (await site.wait_for("/projects/1", "model.safetensors --pay-to WALLET")).decode()
-        assert all(text in page for text in ("Apache-2.0", "0.4980", "margin included", "Updated by the owner"))
+        assert all(text in page for text in ("Apache-2.0", "0.4980", "margin included", "Updated by the host"))
         for path in ("/projects/1/rules", "/projects/1/enter", "/projects/1/brief", "/projects/1/files/metadata.json"):
             assert b"All rights to" not in await site.wait_for(path, "Apache-2.0")
         await site.wait_for("/projects/1/files/published-metadata.json", "First")

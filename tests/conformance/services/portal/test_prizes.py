@@ -82,7 +82,7 @@ async def test_pages_lead_with_the_prize_rule_and_list_every_step_to_a_win(site:
     assert "any 24,000 1 ETH 600 23,400 1.25 ETH 1,200 22,800 1.5 ETH" in pages[""]
     assert "Claims are open for 3 d, once the test set is released and checked" in pages[""]
     assert "Registration closes 15 Jan 2027, 08:00 UTC" in pages[""]
-    assert "baseline RMSE 24,000 by the owner's estimate" in pages["/brief"]
+    assert "baseline RMSE 24,000 by the host's estimate" in pages["/brief"]
     assert "licence of the winning model MIT<i>" in pages["/brief"]
     assert WHEEL_PATH in pages["/brief"]
     assert json.loads((await site.ask(f"/v1{GUARANTEED}"))[2])["competition"]["prize"]["rule"].startswith(rule)

@@ -75,7 +75,7 @@ async def test_competition_tabs_show_phase_entrants_rewards_and_ceilings(tmp_pat
         assert "Prize 2 ETH the winner gets at least 0.5 ETH" in overview
         assert "Registration now Until 15 Jan 2027, 08:00 UTC" in overview
         assert "Hidden until 15 Jan 2027, 09:00 UTC at the earliest" in overview
-        assert "The owner can call it off" in rules
+        assert "The host can call it off" in rules
         assert "File size 16.0 MiB Work per sample 20,000,000" in rules
 
         chain.records.clear()

@@ -23,7 +23,7 @@ ADA, NOW_MS = bytes([0xA1]) * 20, 1_800_000_000_000
 ENTERED = events.ModelRegistered(1, ADA, bytes(32))
 RULE = Rule("mine", "chat", TOLD_NAMES, contributors=frozenset([ADA]))
 RULES = Rules({"chat": Channel("chat", Secret("json://chat"))}, {"mine": RULE})
-PLAIN = "Project 1 was updated by its owner: see `zarathustra project updates 1`."
+PLAIN = "Project 1 was updated: see `zarathustra project updates 1`."
 
 
 @dataclass

@@ -263,7 +263,7 @@ def test_owner_is_reminded_daily_of_what_it_forfeits_until_the_release_period_en
     assert [day for day in range(20) if guaranteed.take(RELEASE_FROM + day * DAY_S + 1)] == [1, 2, 3, 4, 5, 6]
     guaranteed.hear(events.CompetitionEnded(PROJECT, Ending.WITHHELD, Wei(10**18)))
     assert guaranteed.take(guaranteed.now_s) == [(name, "CompetitionEnded") for name in PEOPLE]
-    assert guaranteed.texts[0].endswith("did not get the test set in time. The owner forfeits 1 ETH.")
+    assert guaranteed.texts[0].endswith("did not get the test set in time. The host forfeits 1 ETH.")
 
 
 def test_owner_is_not_reminded_until_somebody_has_registered(tmp_path: Path) -> None:

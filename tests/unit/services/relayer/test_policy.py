@@ -39,7 +39,7 @@ CLAIM = Claim(OWNER, 10, bytes(32), 9, 1, ClaimStatus.STANDING)
     ("terms", "params", "competition", "text"),
     [
         (TERMS, PARAMS, replace(CHECKED, details=Details(version=1)), "checked by the operators"),
-        (replace(TERMS, owners=[bytes(20)]), PARAMS, CHECKED, "this owner"),
+        (replace(TERMS, owners=[bytes(20)]), PARAMS, CHECKED, "this host"),
         (TERMS, replace(PARAMS, token=OWNER), CHECKED, "this token"),
         (TERMS, replace(PARAMS, max_reward=49), CHECKED, "prizes of at least"),
     ],

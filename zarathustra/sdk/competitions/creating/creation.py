@@ -138,7 +138,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     warnings += [LOCAL_TIMES] if layout.own_model and CONVERTED_TO_UTC in notes else []
     warnings += warn_about_unused_texts(table, texts)
     if training.stored_rows < len(training.targets):
-        notes["operators' copy"] = f"the last {training.stored_rows:,} public images; contributors get all as files"
+        notes["operators' copy"] = f"the last {training.stored_rows:,} public images; entrants get all as files"
     attachments: dict[str, bytes] = {}
     if isinstance(fitted, Media):
         options.progress("packing the public rows")
@@ -175,5 +175,5 @@ def _describe_labels(fitted: Supervised) -> dict[str, str]:
     if fitted.weight:
         notes["weights"] = f"each row counts by its {fitted.weight}, which is not an input"
     if fitted.group:
-        notes["group numbers"] = f"contributors get them for validation, anonymized, in the column {fitted.group!r}"
+        notes["group numbers"] = f"entrants get them for validation, anonymized, in the column {fitted.group!r}"
     return notes

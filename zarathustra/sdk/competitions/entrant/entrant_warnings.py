@@ -45,14 +45,14 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     guaranteed = competition.details.guaranteed
     rules = {
         UNPROTECTED_MARKET: not has_guarantees,
-        "No part of the prize is guaranteed, and the owner can call the competition off until it releases the test "
+        "No part of the prize is guaranteed, and the host can call the competition off until it releases the test "
         "set.": has_guarantees and not guaranteed,
         "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, and "
-        "the owner loses no more by withholding the test set.": 0 < guaranteed < project.bond,
+        "the host loses no more by withholding the test set.": 0 < guaranteed < project.bond,
         "The guaranteed part is paid only for a statistically proven gain, so an entry that beats the baseline can "
         "earn nothing.": guaranteed > 0 and await _has_margin(reader, project_id),
         "The bond is larger than the whole prize, and `resume` stakes it for you.": project.bond > project.max_reward,
-        "The test set is not sealed, so the owner can still choose it.": not any(competition.seal),
+        "The test set is not sealed, so the host can still choose it.": not any(competition.seal),
         "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap.": (
             project.bond < project.max_reward // BOND_DIVISOR
         ),

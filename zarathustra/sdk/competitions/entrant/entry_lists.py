@@ -37,7 +37,7 @@ class EntryList:
     Attributes:
         entries: The entries, the oldest first.
         measure: The metric. Its `to_value` converts a score to the metric's own unit.
-        baseline: The baseline's `score` on the leaderboard's rows, if the owner has sent it.
+        baseline: The baseline's `score` on the leaderboard's rows, if the host has sent it.
         warnings: Why entries, notes or scores may be missing.
         is_over: Whether the competition has ended.
     """

@@ -44,7 +44,7 @@ MAX_OUTAGE_SECONDS: Final = 12 * 3_600  # an entry must survive a relayer that i
 FINALITY_SECONDS: Final = 20 * 60  # three epochs of Ethereum
 PICKED_OTHERS: Final = "you have chosen others"
 OWNER_WARNING: Final = (
-    "The competition's owner runs the relayer {url}. It has the key to your entry, so it can read the entry before "
+    "The competition's host runs the relayer {url}. It has the key to your entry, so it can read the entry before "
     "the deadline, and could register a copy."
 )
 

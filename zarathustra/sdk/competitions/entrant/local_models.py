@@ -78,7 +78,7 @@ class LocalModels:
         try:
             scores = await score_as_operators(baseline, test_set, models)
         except Invalid as error:
-            error.add_note("The owner's test set or baseline is unusable, so nobody can win. You have staked nothing.")
+            error.add_note("The host's test set or baseline is unusable, so nobody can win. You have staked nothing.")
             raise
         for ticket, one in zip(tickets, scores, strict=True):
             self._scores[competition.data, ticket.parameters_cid] = one

@@ -20,7 +20,7 @@ async def close_project(client: Client, project_id: ProjectId) -> Receipt:
         competition = await client.reader.holdout.fetch_competition(project_id)
         raise Invalid(
             Reason.WRONG_PHASE,
-            f"the owner could cancel this competition only {describe_cancel_period(competition)}. Close the project "
+            f"the host could cancel this competition only {describe_cancel_period(competition)}. Close the project "
             f"when it is over, to get back what was not won. Now: {describe_phase(competition)}",
         ) from error
 

@@ -153,7 +153,7 @@ async def _open_issuer(client: Client, project_id: ProjectId, notify: Notify) ->
         raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is not by invitation; see `project init --invited`")
     if project.owner != client.address:
         owner = format_address(project.owner)
-        raise Invalid(Reason.BAD_KEY, f"only the owner, {owner}, has the join codes of project {project_id}")
+        raise Invalid(Reason.BAD_KEY, f"only the host, {owner}, has the join codes of project {project_id}")
     if client.sign is None:
         raise Invalid(Reason.BAD_SETTING, "join codes are signed messages, and this signer signs only transactions")
     return _Issuer(client.reader, project_id, client.sign, not project.max_reward, notify)

@@ -57,7 +57,7 @@ class Release:
         except (Invalid, Retry) as error:
             if competition.details.guaranteed and competition.phase is Phase.AWAITING_TEST_SET:
                 until = format_date((await self._fetch()).details.release_until)
-                error.add_note(f"Release the test set by {until}, or the owner loses the guaranteed prize.")
+                error.add_note(f"Release the test set by {until}, or the host loses the guaranteed prize.")
             raise
         return await self._fetch()
 

@@ -21,6 +21,7 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.nodes.quantities import format_data, format_quantity
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.telemetry.log import get_logger
 
@@ -47,16 +48,7 @@ class Producer:
         if head.number and (days := (now_s - head.timestamp_s) // 86_400) > self._max_outage_days:
             advice = "correct the clock, or raise MAX_OUTAGE_DAYS if it is right"
             raise Invalid(Reason.BAD_SETTING, f"the clock is {days} days ahead of the latest block: {advice}")
-        attributes = {
-            "timestamp": format_quantity(max(now_s, head.timestamp_s + 1)),
-            "prevRandao": format_data(secrets.token_bytes(32)),
-            "suggestedFeeRecipient": format_data(ZERO_ADDRESS),
-            "withdrawals": [],
-            "parentBeaconBlockRoot": BEACON_ROOT,
-        }
-        # Unlike engine_getPayload, this waits for the transactions, so a busy machine does not produce empty blocks.
-        built = await self.rpc.call("testing_buildBlockV1", format_data(head.block_hash), attributes, None, None)
-        block = {"payload": built["executionPayload"], "requests": built["executionRequests"]}
+        block = await self._build(head, now_s)
         await self._execute(block)  # first, because an invalid block in the journal would halt the chain for good
         await asyncio.to_thread(self._journal.append, head.number + 1, block)
         await self._finalize(block)
@@ -70,8 +62,22 @@ class Producer:
         for number in range(max(1, head.number), length):
             await self._execute(block := self._journal.read(number))
             await self._finalize(block)
-        if (await fetch_head(self.rpc)).number != length - 1:
+        if (head := await fetch_head(self.rpc)).number != length - 1:
             raise Retry(Reason.RPC_ERROR, "geth did not follow the replayed blocks")
+        # A geth that has lost all its state waits for a snap sync. It accepts the blocks that it has, but no new one.
+        await self._execute(await self._build(head, 0))
+
+    async def _build(self, head: Header, now_s: int) -> Document:
+        attributes = {
+            "timestamp": format_quantity(max(now_s, head.timestamp_s + 1)),
+            "prevRandao": format_data(secrets.token_bytes(32)),
+            "suggestedFeeRecipient": format_data(ZERO_ADDRESS),
+            "withdrawals": [],
+            "parentBeaconBlockRoot": BEACON_ROOT,
+        }
+        # Unlike engine_getPayload, this waits for the transactions, so a busy machine does not produce empty blocks.
+        built = await self.rpc.call("testing_buildBlockV1", format_data(head.block_hash), attributes, None, None)
+        return {"payload": built["executionPayload"], "requests": built["executionRequests"]}
 
     async def _execute(self, block: Document) -> None:
         """Have geth validate and store a block, which is not yet part of the chain."""

@@ -92,6 +92,8 @@ async def test_block_is_hidden_until_it_is_synced_and_a_kill_then_is_harmless(se
         raise InterruptedError
 
     async with open_producer(settings) as producer:
+        for _ in range(200):  # geth writes its state 128 blocks late, and a database without state is rebuilt
+            await producer.produce(0)
         await pay(producer, 0)
         shown, journal = await fetch_head(producer.rpc), producer._journal
         append, journal.append = journal.append, append_and_crash
@@ -102,6 +104,21 @@ async def test_block_is_hidden_until_it_is_synced_and_a_kill_then_is_harmless(se
         assert (await fetch_head(producer.rpc)).number == shown.number + is_written
         await pay(producer, 1)
     assert marker.exists()
+
+
+async def test_young_chain_goes_on_if_geth_kept_its_blocks_but_not_their_state(settings: Settings) -> None:
+    async def crash(_: Document) -> None:
+        raise InterruptedError
+
+    async with open_producer(settings) as producer:
+        await producer.produce(0)
+        producer._finalize = crash
+        with pytest.raises(InterruptedError):
+            await producer.produce(0)
+    for recent_state in settings.data_dir.rglob("merkle.journal"):  # which only a clean stop writes
+        recent_state.unlink()
+    async with open_producer(settings) as producer:
+        await pay(producer, 0)
 
 
 async def test_block_that_cannot_be_written_is_never_shown(settings: Settings) -> None:

@@ -78,3 +78,12 @@ def test_hosts_corrections_are_never_overwritten(tmp_path):
         init_competition(tmp_path / "rents", make_rents(500), PREDICTIONS)
     assert list(tmp_path.iterdir()) == [saved]
     assert saved.read_text() == "corrected"
+
+
+def test_refused_run_saves_no_split_beside_an_earlier_test_set(tmp_path):
+    init_competition(tmp_path / "rents", make_rents(500), PREDICTIONS)
+    for name in ("rents", "rents.split.csv"):
+        (tmp_path / name).rename(tmp_path / f"old-{name}")
+    with pytest.raises(Invalid, match="different test set"):
+        init_competition(tmp_path / "rents", make_rents(490), PREDICTIONS)
+    assert not (tmp_path / "rents.split.csv").exists()

@@ -40,7 +40,7 @@ from zarathustra.sdk.competitions.creating.hidden_rows import (
 from zarathustra.sdk.competitions.creating.layout import Layout, lay_out_within_limits
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
-from zarathustra.sdk.projects.folder import locate_split_table, require_empty
+from zarathustra.sdk.projects.folder import locate_split_table, locate_test_set, require_empty
 from zarathustra.sdk.templates.folders import write_competition, write_secret
 from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project
 
@@ -64,6 +64,8 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     require_empty(folder)  # before a large file is read
     draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
     if options.is_class and draft.split_lines:
+        if (test_set := locate_test_set(folder)).exists():  # never save a split beside another split's test set
+            write_secret(test_set, draft.test_set, "test set")
         suffix, content = encode_split_table(data, draft.split_lines, options)
         write_secret(path := locate_split_table(folder, suffix), content, "split table")
         draft = replace(

@@ -87,3 +87,10 @@ def test_refused_run_saves_no_split_beside_an_earlier_test_set(tmp_path):
     with pytest.raises(Invalid, match="different test set"):
         init_competition(tmp_path / "rents", make_rents(490), PREDICTIONS)
     assert not (tmp_path / "rents.split.csv").exists()
+
+
+def test_saved_split_matches_a_query_without_a_fixed_order(tmp_path):
+    pl = pytest.importorskip("polars")
+    init_competition(tmp_path / "rents", pl.from_pandas(make_rents(500)).lazy().unique(), MODELS)
+    table = pd.read_csv(tmp_path / "rents.split.csv")
+    assert set(read_training(tmp_path / "rents").area) == set(table.area[table[SPLIT_COLUMN] == "train"])

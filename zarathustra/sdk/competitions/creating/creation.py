@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -62,6 +62,8 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """
     require_empty(folder)  # before a large file is read
+    if hasattr(type(data), "lazy"):  # each run of a Polars query can order the rows differently
+        data = cast(Any, data).lazy().collect()
     draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
     if options.is_class and draft.split_lines:
         if (test_set := locate_test_set(folder)).exists():  # never save a split beside another split's test set

@@ -15,6 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import read_cells
 from zarathustra.datasets.splits import MAX_LEADERBOARD_OUTPUTS, MAX_LEADERBOARD_ROWS, MIN_LEADERBOARD_ROWS, Split
+from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 from zarathustra.datasets.tables.table import Request, Table, fold_name, refuse
 from zarathustra.datasets.tables.writing import encode_table
 from zarathustra.drafting.options import ID, Options
@@ -83,5 +84,27 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
         raw = read_cells(source, Request(needed, [name for name in options.dropped if name not in needed]))
     masks = [np.isin(raw.lines, one) for one in (lines.public, lines.hidden, lines.leaderboard)]
     cells = raw.cells.drop_columns(find_split_columns(raw.cells.column_names))
+    if not raw.is_typed:
+        cells = pa.table({name: _prepare_for_csv(name, cells[name], options) for name in cells.column_names})
+    for name in options.dropped:  # the same --drop must work on the copy, which lacks an index or unreadable column
+        if not any(_is_named(one, name) for one in (*cells.column_names, SPLIT_COLUMN)):
+            cells = cells.append_column(name, pa.nulls(len(cells)))
     cells = cells.append_column(SPLIT_COLUMN, pa.array(np.select(masks, SUBSETS, "")))
-    return encode_table(cells, is_typed=raw.is_typed, encoding="utf-8-sig")  # Excel needs the byte order mark
+    # Excel needs the byte order mark.
+    return encode_table(cells, is_typed=raw.is_typed, encoding="utf-8-sig", decimal=options.decimal)
+
+
+def _prepare_for_csv(name: str, column: pa.ChunkedArray, options: Options) -> pa.ChunkedArray:
+    """Return a column whose text is parsed back to the same values. A nested column that is unused becomes empty."""
+    if pa.types.is_duration(column.type) and not options.takes_predictions:
+        column = pa.chunked_array([convert_typed(column)])  # seconds, as models get them
+    if convert_to_text(column) is None:
+        is_dropped = any(_is_named(name, one) for one in options.dropped)
+        is_used = not is_dropped and (options.takes_predictions or convert_typed(column) is not None)
+        return column if is_used else pa.chunked_array([pa.nulls(len(column))])
+    return column
+
+
+def _is_named(column: str, name: str) -> bool:
+    """Return whether a column has this name, or is a field of a nested column that had it."""
+    return fold_name(column) == fold_name(name) or column.startswith(f"{name}.")

@@ -94,3 +94,22 @@ def test_saved_split_matches_a_query_without_a_fixed_order(tmp_path):
     init_competition(tmp_path / "rents", pl.from_pandas(make_rents(500)).lazy().unique(), MODELS)
     table = pd.read_csv(tmp_path / "rents.split.csv")
     assert set(read_training(tmp_path / "rents").area) == set(table.area[table[SPLIT_COLUMN] == "train"])
+
+
+@pytest.mark.parametrize(
+    "extra",
+    [
+        {"walk": pd.to_timedelta(np.arange(500) % 50, "min")},
+        {"rooms": ["1,5", "2,5"] * 250},
+        {"floor": list("12345") * 100, "tags": [["quiet"]] * 500, "tenant": [[{}]] * 500},
+        {"tenant ": "a second column with this name"},
+    ],
+    ids=["durations", "decimal commas beside floats", "lists", "dropped duplicates"],
+)
+def test_saved_table_gives_the_same_training_values(tmp_path, extra):
+    table = make_rents(500).assign(area=lambda rents: rents.area + 1.125, **extra)
+    init_competition(tmp_path / "a", table, MODELS)
+    init_competition(tmp_path / "b", tmp_path / "a.split.csv", MODELS)
+    pd.testing.assert_frame_equal(
+        *(read_training(tmp_path / one).sort_values("area", ignore_index=True) for one in "ab")
+    )

@@ -19,7 +19,15 @@ from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.drafting.split_column import encode_split_table
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.preprocessing import Array, Media, Supervised, Tabular, list_targets, match_categories
+from zarathustra.formats.preprocessing import (
+    Array,
+    Media,
+    Supervised,
+    Tabular,
+    list_targets,
+    match_categories,
+    parse_preprocessing,
+)
 from zarathustra.kinds.loading import load_table_and_split_keys
 from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.predictions.competition import build_prediction_parts
@@ -68,7 +76,9 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     if options.is_class and draft.split_lines:
         if (test_set := locate_test_set(folder)).exists():  # never save a split beside another split's test set
             write_secret(test_set, draft.test_set, "test set")
-        suffix, content = encode_split_table(data, draft.split_lines, options)
+        fitted = parse_preprocessing(draft.artefacts.preprocessing)
+        decimal = fitted.decimal if isinstance(fitted, Tabular) else options.decimal
+        suffix, content = encode_split_table(data, draft.split_lines, replace(options, decimal=decimal))
         write_secret(path := locate_split_table(folder, suffix), content, "split table")
         draft = replace(
             draft, notes={**draft.notes, "split": f"saved in {path}: keep it secret, and correct errors there"}

@@ -107,13 +107,16 @@ async def test_block_is_hidden_until_it_is_synced_and_a_kill_then_is_harmless(se
 
 
 async def test_young_chain_goes_on_if_geth_kept_its_blocks_but_not_their_state(settings: Settings) -> None:
-    async def crash(_: Document) -> None:
-        raise InterruptedError
+    async def adopt_first_block(block: Document) -> None:
+        """Finalize nothing, because a race at geth's start decides whether it keeps finalized blocks without state."""
+        if block["payload"]["blockNumber"] == "0x1":
+            await producer.rpc.call(
+                "engine_forkchoiceUpdatedV3", {"headBlockHash": block["payload"]["blockHash"]}, None
+            )
 
     async with open_producer(settings) as producer:
-        await producer.produce(0)
-        producer._finalize = crash
-        with pytest.raises(InterruptedError):
+        producer._finalize = adopt_first_block
+        for _ in range(2):
             await producer.produce(0)
     for recent_state in settings.data_dir.rglob("merkle.journal"):  # which only a clean stop writes
         recent_state.unlink()

@@ -73,18 +73,23 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     if hasattr(type(data), "lazy"):  # each run of a Polars query can order the rows differently
         data = cast(Any, data).lazy().collect()
     draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
-    if options.is_class and draft.split_lines:
-        if (test_set := locate_test_set(folder)).exists():  # never save a split beside another split's test set
-            write_secret(test_set, draft.test_set, "test set")
-        fitted = parse_preprocessing(draft.artefacts.preprocessing)
-        decimal = fitted.decimal if isinstance(fitted, Tabular) else options.decimal
-        suffix, content = encode_split_table(data, draft.split_lines, replace(options, decimal=decimal))
-        write_secret(path := locate_split_table(folder, suffix), content, "split table")
-        draft = replace(
-            draft, notes={**draft.notes, "split": f"saved in {path}: keep it secret, and correct errors there"}
-        )
+    if options.is_class:
+        draft = _save_split(folder, data, draft, options)
     write_draft(folder, draft, options)
     return draft
+
+
+def _save_split(folder: Path, data: Path | Any, draft: Draft, options: Options) -> Draft:
+    """Save a table that we have split beside the folder, and return the draft with a note about it."""
+    if draft.split_lines is None:
+        return draft
+    if (test_set := locate_test_set(folder)).exists():  # never save a split beside another split's test set
+        write_secret(test_set, draft.test_set, "test set")
+    fitted = parse_preprocessing(draft.artefacts.preprocessing)
+    decimal = fitted.decimal if isinstance(fitted, Tabular) else options.decimal
+    suffix, content = encode_split_table(data, draft.split_lines, replace(options, decimal=decimal))
+    write_secret(path := locate_split_table(folder, suffix), content, "split table")
+    return replace(draft, notes={**draft.notes, "split": f"saved in {path}: keep it secret, and correct errors there"})
 
 
 def write_draft(folder: Path, draft: Draft, options: Options) -> None:

@@ -60,7 +60,7 @@ async def check_healthy(drill: Drill) -> None:
     assert await drill.list_alerts('last_over_time(ALERTS{alertstate="firing"}[1h])') == set()
     for query in (query for row in OPERATOR.rows.values() for panel in row for query in panel.queries.values()):
         as_in_grafana = filter_namespace(query).replace("$namespace", ".*").replace("$__rate_interval", "1m")
-        assert await drill.prometheus.ask(as_in_grafana), query
+        await until(partial(drill.prometheus.ask, as_in_grafana))  # the votes may not have been scraped yet
 
 
 async def wait_for_causes(drill: Drill, expected: set[str]) -> None:

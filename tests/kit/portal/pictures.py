@@ -1,6 +1,6 @@
-"""Takes the screenshots in `docs/pictures` from a running portal: home, project, leaderboard and submission.
+"""Takes the screenshots in `docs/pictures` from a running portal: home, leaderboard and submission.
 
-python -m tests.kit.portal.pictures http://127.0.0.1:9107/projects/1 3
+python -m tests.kit.portal.pictures http://127.0.0.1:9107/projects/2 http://127.0.0.1:9107/projects/1/submissions/1
 """
 
 import asyncio
@@ -18,8 +18,7 @@ async def main(project: str, submission: str) -> None:
     FOLDER.mkdir(exist_ok=True)
     async with open_tab(viewport=SCREEN) as tab:
         start = project.partition("/projects/")[0]
-        pages = {"start": start, "project": project, "submission": f"{project}/submissions/{submission}"}
-        pages["leaderboard"] = f"{project}/leaderboard/public"
+        pages = {"start": start, "leaderboard": f"{project}/leaderboard/public", "submission": submission}
         for name, page in pages.items():
             await tab.goto(page)
             await tab.screenshot(path=FOLDER / f"{name}.png")

@@ -225,6 +225,25 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     assert (await host.relayer.client.fetch_offer(1)).paid == price + 10**17  # the default limit
 
 
+async def test_corrected_class_keeps_its_roster_and_the_old_test_set_stays_secret(host: Host, tmp_path: Path) -> None:
+    await host.init("--invited")
+    await host.run("publish", "credit", "--leave-test-set", "--yes")
+    await host.contest.market.certify(Verdict())
+    pd.read_csv(saved := tmp_path / "credit.split.csv")[5:].to_csv(saved, index=False)
+    await host.run("close", "1")
+    await host.init("--invited", "--data", saved.name, "--deadline", "40d", folder="corrected")
+    await host.run("publish", "corrected", "--leave-test-set", "--yes")
+    await host.contest.market.certify(Verdict())
+    (tmp_path / "names.txt").write_text("Ada\n")
+    assert "join-2-" in await host.run("invite", "2", "--names", "names.txt")
+
+    closed = replace(host.contest, project_id=1)
+    await closed.warp((await closed.fetch()).release_from)
+    await mine(closed.market.rpc, 65)  # until that block is final
+    await host.relayer.work()
+    assert not (await closed.fetch()).has_data
+
+
 async def test_class_is_created_paid_for_and_joined_from_python(host: Host, tmp_path: Path) -> None:
     owner, folder = open_api(tmp_path, "owner"), tmp_path / "class"
     rows = pd.DataFrame({"x": np.random.default_rng(0).uniform(0, 9, 800)})

@@ -13,7 +13,8 @@ def write_csv(data: bytes, preprocessing: bytes) -> bytes:
     ((name, content),) = write_table(data, preprocessing).items()
     if name == CSV:
         return content
-    rows = parquet.read_table(BytesIO(content), use_threads=False)
+    # `read_table` and pre-buffering use I/O threads. One that frees a Python buffer at the exit aborts the process.
+    rows = parquet.ParquetFile(BytesIO(content), pre_buffer=False).read(use_threads=False)
     columns = [_escape_formulas(one) if pa.types.is_dictionary(one.type) else one for one in rows.columns]
     file = BytesIO()
     csv.write_csv(pa.table(columns, names=_escape_formulas(pa.array(rows.column_names)).to_pylist()), file)

@@ -13,7 +13,7 @@ MAX_COLUMNS: Final = 50
 def read_parquet_head(content: bytes, count: int) -> tuple[list[str], list[list[object]]]:
     """Return the column names and the first rows of a Parquet file; nothing if it is malformed."""
     with suppress(pa.ArrowException, OSError, StopIteration, ValueError, OverflowError):
-        file = parquet.ParquetFile(BytesIO(content))
+        file = parquet.ParquetFile(BytesIO(content), pre_buffer=False)  # an I/O thread can abort the exit
         names = file.schema_arrow.names[:MAX_COLUMNS]
         batch = next(file.iter_batches(count, columns=names, use_threads=False))
         return batch.schema.names, [list(row) for row in zip(*(one.to_pylist() for one in batch.columns), strict=True)]

@@ -14,7 +14,8 @@ from zarathustra.formats.preprocessing import Array, Columns, SentencePreprocess
 def unpack_sentences(fitted: SentencePreprocessing, content: bytes) -> Columns:
     types: dict[str, Any] = {fitted.name: "text", fitted.target.name: "text" if fitted.target.classes else "number"}
     try:
-        return load_rows(parquet.read_table(pa.BufferReader(content)), types)
+        file = parquet.ParquetFile(pa.BufferReader(content), pre_buffer=False)  # an I/O thread can abort the exit
+        return load_rows(file.read(use_threads=False), types)
     except pa.ArrowException as error:
         raise refuse("the project's table of sentences is damaged") from error
 

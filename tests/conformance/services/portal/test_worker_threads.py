@@ -22,4 +22,4 @@ print(psutil.Process().num_threads() - before)
 
 
 def test_reading_parquet_starts_no_thread() -> None:
-    assert int(subprocess.check_output([sys.executable, "-c", SCRIPT], cwd=ROOT, env=ENVIRONMENT)) == 0
+    assert int(subprocess.check_output([sys.executable, "-c", SCRIPT], cwd=ROOT, env=ENVIRONMENT)) == 0  # noqa: S603

@@ -3,14 +3,16 @@
 import json
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
 from tests.kit.chain.deployment import build_record
-from zarathustra.cli.contributor import listing
+from zarathustra.cli.contributor import follow, listing
 from zarathustra.cli.contributor.submission import submission
 from zarathustra.cli.errors import describe_error
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SubmissionIndex
@@ -73,3 +75,15 @@ def test_json_list_includes_interrupted_submissions(
 
 def test_useless_model_is_not_blamed_on_the_metric() -> None:
     assert describe_error(Invalid(Reason.BAD_SCORE, "no better than a constant")).endswith("than a constant")
+
+
+@pytest.mark.parametrize(
+    ("deadline", "index", "role"), [(100, 0, "host"), (100, 2, "entrant"), (0, 0, "owner"), (0, 2, "contributor")]
+)
+async def test_show_names_the_author_by_its_role_in_the_project(deadline: int, index: int, role: str) -> None:
+    async def fetch_competition(_: ProjectId) -> SimpleNamespace:
+        return SimpleNamespace(deadline=deadline)
+
+    reader = SimpleNamespace(holdout=SimpleNamespace(fetch_competition=fetch_competition))
+    progress = SimpleNamespace(project_id=1, index=index, is_claim=bool(deadline and index), kind=TaskKind.OTHER)
+    assert await follow._fetch_role(reader, progress) == role

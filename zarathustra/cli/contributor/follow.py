@@ -7,6 +7,7 @@ from typing import Final
 
 import click
 
+from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.context import (
     ID,
@@ -128,8 +129,11 @@ def show(network: Network, project_id: int, index: int, as_json: bool) -> None:
     """Show a submission's status, its timeline, and what its outcome means."""
     place = ProjectId(project_id), SubmissionIndex(index)
     progress = read(network, lambda reader: fetch_progress(reader, *place))
-    _echo_progress(progress, as_json=as_json)
-    if not as_json and progress.submission.outcome is not Outcome.NONE:
+    if as_json:
+        _echo_progress_json(progress)
+        return
+    _echo_progress(progress, role=read(network, lambda reader: _fetch_role(reader, progress)))
+    if progress.submission.outcome is not Outcome.NONE:
         click.echo()
         _echo_outcome(network, progress)
 
@@ -149,7 +153,7 @@ def watch(network: Network, project_id: int, index: int, timeout: float | None, 
 
     progress = read(network, follow_until_final)
     if as_json:
-        _echo_progress(progress, as_json=True)
+        _echo_progress_json(progress)
     else:
         _echo_outcome(network, progress)
 
@@ -193,13 +197,19 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
 
 
-def _echo_progress(progress: Progress, *, as_json: bool) -> None:
-    if as_json:
-        derived = {"status": progress.status, "explanation": progress.explanation}
-        echo_json({**vars(progress), **derived})
-        return
+async def _fetch_role(reader: Reader, progress: Progress) -> str:
+    """Return the word for a submission's author, which depends on the kind of project."""
+    if progress.index == BASELINE_INDEX:
+        return "host" if await is_in_competition(reader, progress.project_id) else "owner"
+    return "entrant" if progress.is_claim or progress.kind is TaskKind.CHECK else "contributor"
+
+
+def _echo_progress_json(progress: Progress) -> None:
+    echo_json({**vars(progress), "status": progress.status, "explanation": progress.explanation})
+
+
+def _echo_progress(progress: Progress, *, role: str) -> None:
     submission, is_check = progress.submission, progress.kind is TaskKind.CHECK
-    role = "entrant" if progress.is_claim or is_check else "contributor"
     rows = {
         "submission": f"{progress.index} of project {progress.project_id}",
         role: "none: this is the check of the test set" if is_check else format_data(submission.contributor),

@@ -33,11 +33,11 @@ def run_command(command: str) -> str:
 @contextmanager
 def skip_waiting(project_id: int, *, claims: int = 1) -> Iterator[None]:
     """Move the chain's clock past a competition's deadline, and past its claim period after that many claims."""
-    owner = Zarathustra.from_profile("owner")
-    owner.project(project_id).wait_until_open(timeout=STEP_SECONDS)
+    host = Zarathustra.from_profile("host")
+    host.project(project_id).wait_until_open(timeout=STEP_SECONDS)
     # If the block fails, the thread ends with the network.
     pool = ThreadPoolExecutor(1)
-    skipping = pool.submit(owner.read, lambda reader: skip_to_the_first_turn(reader, project_id, claims=claims))
+    skipping = pool.submit(host.read, lambda reader: skip_to_the_first_turn(reader, project_id, claims=claims))
     pool.shutdown(wait=False)
     yield
     skipping.result(STEP_SECONDS)

@@ -80,7 +80,7 @@ def test_tutorial_commands_print_the_documented_output(network: Network) -> None
             await fetch_token_balance(reader.rpc, reader.network.tokens["USDC"], parse_address(WALLET)) == 5_000 * 10**6
         )
 
-    Zarathustra.from_profile("owner").read(lambda reader: until(lambda: is_paid(reader)))
+    Zarathustra.from_profile("host").read(lambda reader: until(lambda: is_paid(reader)))
 
 
 @pytest.mark.slow
@@ -108,19 +108,19 @@ def test_file_of_predictions_wins_without_gas_and_is_verified(
     both = pd.read_csv("solution.csv").merge(pd.read_csv("predictions.csv"), on="id")
     expected = roc_auc_score(both["late_x"], both["late_y"])
 
-    run("network add contributor network/network.json")
+    run("network add entrant network/network.json")
     keys = "--key-file network/development-owner.json --password-file network/development-password"
-    run(f"config init owner --network network/network.json {keys}")
+    run(f"config init host --network network/network.json {keys}")
     data = "--predictions --data files --solution solution.csv --metric auc --baseline-file by-hour.csv"
     run(f"project init delays {data} --deadline 3h --prize '2 ETH'")  # the tutorial has moved the chain's clock
     project = int(re.search(r"published +project (\d+)", run("project publish delays --yes"))[1])
-    run("config use contributor")
+    run("config use entrant")
     run(f"project pull {project}")
     assert Path(f"project-{project}/data/test.csv").read_bytes() == Path("files/test.csv").read_bytes()
     assert "place 1 of 1" in run(f"submission submit {project} predictions.csv")
 
     with skip_waiting(project):
-        run(f"--profile owner project release-test-set {project} --wait")
+        run(f"--profile host project release-test-set {project} --wait")
         score = re.search(r"AUC (0\.\d+)\ngain", printed := run("submission resume --wait"))
     assert float(score[1]) == pytest.approx(expected, abs=tolerance)  # which includes the leaderboard's rows
     assert f"You won project {project}" in printed

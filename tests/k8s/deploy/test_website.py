@@ -133,7 +133,7 @@ async def test_guide_starts_the_website_of_a_new_network(tmp_path: Path) -> None
         async with run_control_plane(programs, tmp_path) as api, run_node(api, tmp_path / "node", tmp_path / "opt"):
             tools = {"PATH": PROGRAMS, "HOME": tmp_path, "KUBECONFIG": api.kubeconfig}
             await asyncio.to_thread(run_shell, script, folder, CHART=CHART, IMAGE="zarathustra", **tools)
-            [proxy] = [pod for pod in await api.list("pods") if pod["metadata"]["name"].startswith("site-proxy")]
+            [proxy] = [pod for pod in await api.list("pods") if pod["metadata"]["name"].startswith("website-proxy")]
             async with aiohttp.ClientSession(f"http://{proxy['status']['podIP']}:8080") as site:
                 published = json.loads((folder / "public" / "network.json").read_text())
                 assert await (await site.get("/network.json")).json() == published

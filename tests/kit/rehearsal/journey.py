@@ -32,7 +32,7 @@ PAGE: Final = (ROOT / "docs" / "guides" / "open-a-network.md").read_text(encodin
 COMMAND: Final = re.compile(r"^(\w+)\$ ((?:.*\\\n)*.*)\n((?:(?!\w+\$ |```).*\n)*)", re.MULTILINE)
 COMPOSE: Final = re.compile(r"(?:\(cd (\S+) && )?docker compose (.*?)\b((?:up|exec|stop)\b[^)]*)\)?")
 OPERATORS: Final = ("ann", "bob", "cy")
-MACHINES: Final = {"founder": ("ml",), "operator": OPERATORS, "owner": ("owner",), "entrant": ("entrant",)}
+MACHINES: Final = {"founder": ("ml",), "operator": OPERATORS, "host": ("host",), "entrant": ("entrant",)}
 API_KEY: Final = "0123456789abcdef0123456789abcdef"
 WALLET: Final = "0x" + "77" * 20
 PROJECT: Final = 1
@@ -52,7 +52,7 @@ class Journey:
         before = {  # what the page's prose asks for, or waits for, before a command
             "network create": [self.fund_founders],
             "operator doctor": [self.wait_for_operators],
-            "project init": [self.fund_owner],
+            "project init": [self.fund_host],
             "network add": [self.wait_for_opening],
             "release-test-set": [self.lose_relayers_volume, self.pass_deadline],
             "project leaderboard": [self.pass_claim_period, self.pass_dispute_period, self.wait_for_prize],
@@ -84,9 +84,9 @@ class Journey:
     def wait_for_operators(self) -> None:
         _wait_for(lambda: len(json.loads(_get("/gateways.json"))["peers"]) == len(OPERATORS))
 
-    def fund_owner(self) -> None:
+    def fund_host(self) -> None:
         assert "0.5 ETH and 5,500 USDC" in PAGE
-        self.chain.fund(self._find_address("owner"), ether=0.5, usdc=5_500)
+        self.chain.fund(self._find_address("host"), ether=0.5, usdc=5_500)
 
     def wait_for_opening(self) -> None:
         _wait_for(lambda: json.loads(_get(f"/v1/projects/{PROJECT}"))["status"] == "OPEN")

@@ -1,4 +1,5 @@
-# A network's website, with the portal and a relayer: helm install site . -f values-website.yaml --set website.domain=…
+# A network's website, with the portal and a relayer:
+#   helm install website . -f values-website.yaml --set website.domain=…
 # First create the objects that are named here (docs/guides/open-a-network.md#run-the-website-on-kubernetes).
 website: {enabled: true}
 

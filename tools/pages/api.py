@@ -62,45 +62,74 @@ def _describe(name: str, value: Any) -> Iterator[str]:
 
 
 def _describe_members(name: str, node: ast.ClassDef) -> Iterator[str]:
-    """Describe a class's fields, except those hidden from its repr, and its public methods."""
-    fields = [one for one in node.body if isinstance(one, ast.AnnAssign) and "repr=False" not in ast.unparse(one)]
-    if fields:
-        yield _fence("\n".join(f"{ast.unparse(one.target)}: {ast.unparse(one.annotation)}" for one in fields))
-    for member in node.body:
-        if isinstance(member, ast.FunctionDef) and not member.name.startswith("_"):
-            yield f"#### {name}.{member.name}"
-            yield from _describe_function(member)
+    """Describe a class's fields and properties in one list, and then its public methods."""
+    public = [one for one in node.body if isinstance(one, ast.FunctionDef) and not one.name.startswith("_")]
+    properties = [one for one in public if "property" in map(ast.unparse, one.decorator_list)]
+    attributes = [*_list_fields(node), *((one.name, _get_result(one), ast.get_docstring(one)) for one in properties)]
+    if attributes:
+        yield "**Attributes:**"
+        yield build_list(_describe_attribute(*one) for one in attributes)
+    for method in public:
+        if method not in properties:
+            yield f"#### {name}.{method.name}"
+            yield from _describe_function(method)
+
+
+def _list_fields(node: ast.ClassDef) -> Iterator[tuple[str, str | None, str | None]]:
+    """Yield each field's name, type and meaning. One that the repr hides is listed only if it has a meaning."""
+    meanings = dict(_parse_entries(_split_docstring(node)[1].get("Attributes", "")))
+    for field in node.body:
+        if isinstance(field, ast.AnnAssign):
+            name = ast.unparse(field.target)
+            if name in meanings or "repr=False" not in ast.unparse(field):
+                yield name, ast.unparse(field.annotation), meanings.pop(name, None)
+    yield from ((name, None, meaning) for name, meaning in meanings.items())
+
+
+def _describe_attribute(name: str, annotation: str | None, meaning: str | None) -> str:
+    declaration = f"{quote(name)} ({quote(annotation)})" if annotation else quote(name)
+    return f"{declaration}: {' '.join(meaning.split())}" if meaning else declaration
 
 
 def _describe_function(node: ast.FunctionDef) -> Iterator[str]:
-    result = ast.unparse(node.returns or ast.Constant(None)).strip("'")
-    if "property" in map(ast.unparse, node.decorator_list):
-        signature = f"{node.name}: {result}"
-    else:
-        arguments = re.sub(r"^(self|cls)(, |$)", "", ast.unparse(node.args)).replace("=", " = ")
-        signature = f"{node.name}({arguments}) -> {result}"
-        if len(signature) > MAX_WIDTH:
-            lines = "".join(f"    {one},\n" for one in re.split(r", (?=\*|\w+:)", arguments))
-            signature = f"{node.name}(\n{lines}) -> {result}"
+    arguments = re.sub(r"^(self|cls)(, |$)", "", ast.unparse(node.args)).replace("=", " = ")
+    signature = f"{node.name}({arguments}) -> {_get_result(node)}"
+    if len(signature) > MAX_WIDTH:
+        lines = "".join(f"    {one},\n" for one in re.split(r", (?=\*|\w+:)", arguments))
+        signature = f"{node.name}(\n{lines}) -> {_get_result(node)}"
     yield _fence(signature)
     yield from _convert_docstring(node)
 
 
+def _get_result(node: ast.FunctionDef) -> str:
+    return ast.unparse(node.returns or ast.Constant(None)).strip("'")
+
+
 def _convert_docstring(node: ast.FunctionDef | ast.ClassDef) -> Iterator[str]:
-    """Yield Markdown blocks. The sections Args, Attributes and Raises become lists, and Example becomes code."""
-    docstring = ast.get_docstring(node) or ""
-    text, *sections = re.split(r"^(Args|Attributes|Returns|Raises|Example):\n", docstring, flags=re.MULTILINE)
+    """Yield Markdown blocks. Args and Raises become lists, and Example becomes code. Attributes go with the fields."""
+    text, sections = _split_docstring(node)
     yield from (build_paragraph(paragraph) for paragraph in text.strip().split("\n\n") if paragraph)
-    for title, indented in zip(sections[::2], sections[1::2], strict=True):
-        body = textwrap.dedent(indented).strip()
+    for title, body in sections.items():
         if title == "Example":
             yield _fence(body)
         elif title == "Returns":
             yield build_paragraph(f"**Returns:** {body}")
-        else:
-            entries = (" ".join(entry.split()).split(": ", 1) for entry in re.split(r"\n(?=\S)", body))
+        elif title != "Attributes":
             yield f"**{title}:**"
-            yield build_list(f"{quote(name)}: {meaning}" for name, meaning in entries)
+            yield build_list(f"{quote(name)}: {meaning}" for name, meaning in _parse_entries(body))
+
+
+def _split_docstring(node: ast.FunctionDef | ast.ClassDef) -> tuple[str, dict[str, str]]:
+    """Split a docstring into its leading text and its sections, by title."""
+    docstring = ast.get_docstring(node) or ""
+    text, *parts = re.split(r"^(Args|Attributes|Returns|Raises|Example):\n", docstring, flags=re.MULTILINE)
+    return text, {title: textwrap.dedent(body).strip() for title, body in zip(parts[::2], parts[1::2], strict=True)}
+
+
+def _parse_entries(body: str) -> Iterator[tuple[str, str]]:
+    for entry in filter(None, re.split(r"\n(?=\S)", body)):
+        name, meaning = " ".join(entry.split()).split(": ", 1)
+        yield name, meaning
 
 
 def _fence(code: str) -> str:

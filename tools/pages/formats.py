@@ -1,6 +1,7 @@
 """Generates `docs/reference/formats`, with one page for each file format that users write or read."""
 
 import json
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -112,7 +113,7 @@ def _build_format(name: str, schema: Schema, example: str) -> str:
     return build_page(
         schema["title"],
         "`tools/pages/schemas.py`",
-        build_paragraph(f"{schema['description']} {MORE[name]} Each release has its JSON Schema."),
+        build_paragraph(f"{schema['description']} {MORE[name]}"),
         build_list(_describe(key, value, key in schema["required"]) for key, value in schema["properties"].items()),
         f"```json\n{_lay_out(json.loads(example))}\n```",
     )
@@ -128,7 +129,8 @@ def _describe_type(schema: Schema) -> str:
     if "const" in schema:
         return quote(str(schema["const"]))
     if "enum" in schema:
-        return ", ".join(quote(str(one)) for one in schema["enum"] if one != "")
+        values = ", ".join(quote(str(one)) for one in schema["enum"] if one != "")
+        return re.sub(r"(`map@\d+`)(?:, (`map@\d+`))+", r"\1 to \2", values)
     if "anyOf" in schema:
         return " or ".join(_describe_type(one) for one in schema["anyOf"])
     kind = {"string": "text", "array": "list"}.get(schema["type"], schema["type"])

@@ -311,6 +311,7 @@ def build_metadata() -> Schema:
                 "description": "whether an account's best public score counts by default",
             },
             "releaseKey": {"type": "string", "description": "the X25519 public key for encrypted entries, as 0x…"},
+            "releasedBy": {"type": "string", "description": "the URL of the relayer that releases the test set"},
             "leaderboard": {
                 "type": "object",
                 "description": "the public leaderboard's split: its `rows`, and the CIDs of its `inputs` and `labels`",
@@ -454,6 +455,7 @@ def build_network() -> Schema:
                 "description": "the addresses of ERC-20 tokens by symbol, for amounts such as `5000 USDC`",
             },
             "relayers": {"type": "array", "items": url, "description": "the services that let entrants in for free"},
+            "private": {"type": "boolean", "description": "whether servers may have private addresses and no TLS"},
             "deployment": {
                 "anyOf": [{"type": "string"}, document],
                 "description": "the deployment file, or its name, relative to this one",

@@ -42,6 +42,7 @@ from zarathustra.core.types import BlockNumber
 
 BLOCKS_AT_ONCE: Final = MAX_BATCH
 MAX_STEPS: Final = 20  # block ranges or batches per call, so that the caller can do other work
+FINALITY_BLOCKS: Final = 25  # between an idle follower's reads of the finalized block, which moves once in 32
 
 
 class BlockSource(Protocol):
@@ -82,6 +83,8 @@ class ChainFollower:
         self._checkpoint: Checkpoint | None = None
         self._saved: Checkpoint | None = None  # the last saved checkpoint; `_checkpoint` may be newer
         self._caught_up_at: Header | None = None  # until the head changes, a poll costs one request
+        self._final: Header | None = None
+        self._final_until = 0  # the head from which an idle follower reads `_final` again
         self._markets = self._list_markets()  # the additional markets that the checkpoint covers
 
     @property
@@ -113,7 +116,7 @@ class ChainFollower:
         if head == self._caught_up_at:
             return True
         self._caught_up_at = None
-        goal = await self._fetch_target_blocks(head)
+        goal = await self._fetch_target_blocks(head, is_idle=is_idle)
         view = await self._fetch_tracked_blocks(goal)
         if not (is_idle and await self._skip_empty_blocks(view, goal)):
             await self._retract_orphans(self._get_tracked_blocks(), goal)
@@ -127,12 +130,13 @@ class ChainFollower:
 
     # ---- finding the range to process
 
-    async def _fetch_target_blocks(self, head: Header) -> Goal:
+    async def _fetch_target_blocks(self, head: Header, *, is_idle: bool) -> Goal:
         if head.number < self._confirmations:
             raise Retry(Reason.RPC_ERROR, "the node has no block with enough confirmations yet")
 
-        target = BlockNumber(head.number - self._confirmations)
-        final = await self._source.fetch_final()
+        if not is_idle or head.number >= self._final_until:  # an older one only keeps blocks tracked for longer
+            self._final, self._final_until = await self._source.fetch_final(), head.number + FINALITY_BLOCKS
+        target, final = BlockNumber(head.number - self._confirmations), self._final
         if final is not None and final.number > target:
             (final,) = await self._source.fetch_headers([target])
         return Goal(target, final)

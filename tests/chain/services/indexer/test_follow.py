@@ -236,7 +236,7 @@ async def test_idle_follower_skips_empty_blocks_cheaply_and_finds_the_next_event
     await mine(scene.rpc, 5)
     methods.clear()
     assert await follower.catch_up(is_idle=True)
-    assert methods == {"eth_getBlockByNumber": 4, "eth_getLogs": 1}
+    assert methods == {"eth_getBlockByNumber": 3, "eth_getLogs": 1}
     assert follower.tip.number == await scene.fetch_head()
 
     await scene.top_up()

@@ -10,7 +10,7 @@ import pytest
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.event_chain import SPAN_LENGTH, Crash, EventChain, FakeSink, make_header
 from tests.kit.waiting import let_others_run, within
-from zarathustra.chain.events.follow import BLOCKS_AT_ONCE, MAX_STEPS, ChainFollower
+from zarathustra.chain.events.follow import BLOCKS_AT_ONCE, FINALITY_BLOCKS, MAX_STEPS, ChainFollower
 from zarathustra.chain.events.scan import ScannedSpan
 from zarathustra.chain.port import LaterMarket
 from zarathustra.core.errors import Invalid, Retry
@@ -327,6 +327,24 @@ async def test_blocks_since_a_new_market_was_deployed_are_reread_once(
     for _ in range(2):
         await make_follower(chain, sink).catch_up()
         assert list_projects(sink) == [*range(1, last + 1), *repeated]
+
+
+async def test_idle_follower_reads_the_finalized_block_rarely_and_still_retracts() -> None:
+    chain, sink, follower = await follow(1, unfinalized=8)
+    anchors = set[int]()
+    for _ in range(2 * FINALITY_BLOCKS // 5):
+        for _ in range(5):
+            chain.mine()
+        await follower.catch_up(is_idle=True)
+        anchors.add(sink.checkpoint.view.anchor.number)
+    assert len(anchors) == 3  # the first one, and one for each read
+
+    chain.mine([2])
+    chain.mine()
+    await follower.catch_up(is_idle=True)
+    chain.reorganise(8, [[3], *[[]] * 9])
+    await follower.catch_up(is_idle=True)
+    assert list_projects(sink) == [1, 2, -2, 3]
 
 
 async def test_event_that_was_omitted_from_a_skipped_block_is_found_at_the_next_pass() -> None:

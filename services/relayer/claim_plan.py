@@ -63,20 +63,29 @@ class Plan:
 def plan_claim(situation: Situation) -> Plan | None:
     """Return the next claim, or None if the best models have their bonds."""
     own, early_models = situation.own, [one for one in situation.candidates if one.is_early]
-    for model in situation.candidates:
-        better = sum(rank_claim(claim) >= model.rank for claim in own.values())
+    has_runner_up = situation.can_move and not situation.is_short_of_gas
+    if (model := find_unclaimed(situation.candidates, own, has_runner_up=has_runner_up)) is None:
+        return None
+    plan = _plan_movable(situation, model) if situation.can_move else _plan_fixed(situation, model)
+    if own and situation.is_short_of_gas and not _is_essential(situation, model):
+        # A later model that has to wait must not hold up the best early one.
+        early = plan_claim(replace(situation, candidates=early_models)) if not model.is_early else None
+        return early if early and early.is_due else replace(plan, is_due=False)
+    return None if plan.lacks_bond and _count_better(own, model) else plan
+
+
+def find_unclaimed(candidates: Sequence[Model], own: Mapping[int, Claim], *, has_runner_up: bool) -> Model | None:
+    """Return the best model that deserves a bond and has none. `has_runner_up` gives the second best a bond too."""
+    for model in candidates:
+        better = _count_better(own, model)
         # A claim publishes its score, so a private model gets one only while it leads.
-        if any(map(model.is_entry_of, own.values())) or (better and model.is_private):
-            continue
-        if better >= (MOVING_BONDS if situation.can_move and not situation.is_short_of_gas else 1):
-            break
-        plan = _plan_movable(situation, model) if situation.can_move else _plan_fixed(situation, model)
-        if own and situation.is_short_of_gas and not _is_essential(situation, model):
-            # A later model that has to wait must not hold up the best early one.
-            early = plan_claim(replace(situation, candidates=early_models)) if not model.is_early else None
-            return early if early and early.is_due else replace(plan, is_due=False)
-        return None if plan.lacks_bond and better else plan
+        if not any(map(model.is_entry_of, own.values())) and not (better and model.is_private):
+            return model if better < (MOVING_BONDS if has_runner_up else 1) else None
     return None
+
+
+def _count_better(own: Mapping[int, Claim], model: Model) -> int:
+    return sum(rank_claim(claim) >= model.rank for claim in own.values())
 
 
 def _is_essential(situation: Situation, best: Model) -> bool:

@@ -23,11 +23,12 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.gathering import BatchingRpc
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
+from zarathustra.chain.stored import StoredSubmission
 from zarathustra.chain.wallets import rejects_signature, validate_receiver
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.project import Project, ProjectParams
+from zarathustra.core.project import Project, ProjectParams, Submission, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Digest, Micro, ProjectId, SubmissionIndex, Wei
@@ -93,6 +94,7 @@ class Competitions:
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
         self._specs = BoundedDict[tuple[Cid, Cid], ProjectSpec](MAX_SPECS)
         self._code_accounts = BoundedDict[tuple[ProjectId, BlockHash, tuple[Address, ...]], set[Address]](MAX_CACHED)
+        self._settled = BoundedDict[tuple[ProjectId, SubmissionIndex, StoredSubmission], Submission](MAX_CACHED)
 
     def get_last(self, project_id: ProjectId) -> Snapshot | None:
         """Return a competition as it was last read, or None."""
@@ -199,6 +201,17 @@ class Competitions:
         """Return the baseline's score that operators certified in their check of the test set."""
         check = SubmissionIndex(snapshot.competition.details.checks)
         return (await self.market.fetch_submission(snapshot.project_id, check)).champion_score
+
+    async def fetch_ranked(self, snapshot: Snapshot, index: int) -> Submission:
+        """Return a submission for the ranking. Its scores are in logs, which are read again if its storage changes."""
+        key = snapshot.project_id, SubmissionIndex(index)
+        stored = await self.market.fetch_stored_submission(*key)
+        if (submission := self._settled.get((*key, stored))) is None:
+            submission = await self.market.fetch_submission(*key)
+            # The second read may have reached a lagging node, or followed a reorg.
+            if submission.status is SubmissionStatus.FINAL and submission.outcome is stored.outcome:
+                self._settled[*key, stored] = submission
+        return submission
 
     async def fetch_withdrawal_nonce(self, snapshot: Snapshot, account: Address) -> int:
         return await self.market.fetch_withdrawal_nonce(snapshot.project_id, account)

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Final
 
 from services.relayer.bonds import SHORT_OF_GAS, Bonds
-from services.relayer.claim_plan import Plan, Situation, list_beaten, plan_claim
+from services.relayer.claim_plan import Plan, Situation, find_unclaimed, list_beaten, plan_claim
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context
 from services.relayer.model import Model
@@ -62,7 +62,10 @@ class Lender:
     async def _plan(self, snapshot: Snapshot) -> Plan | None:
         """Return the claim that is due now, if any. An author learns at once if its model gets no bond."""
         project_id, own = snapshot.project_id, self._list_revealable(snapshot)
-        if not (candidates := [one for one in self._models.list_scored(project_id) if _is_claimable(snapshot, one)]):
+        candidates = [one for one in self._models.list_scored(project_id) if _is_claimable(snapshot, one)]
+        if find_unclaimed(candidates, own, has_runner_up=snapshot.has_payer_claims) is None:  # whatever the funds
+            for model in candidates:
+                self._models.set_delay_reason(model, "")
             return None
         period = (await self._chain.holdout.fetch_periods(project_id)).claim_time
         is_short_of_gas = await self._bonds.is_short_of_gas()

@@ -13,7 +13,7 @@ from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import MAX_SCORE_MICRO, Micro, SubmissionIndex
+from zarathustra.core.types import MAX_SCORE_MICRO, Micro
 from zarathustra.relaying.messages import CodeRequest, ScoreRequest, require_signer, validate_code_url
 from zarathustra.relaying.ranking import Result, rank_results
 from zarathustra.relaying.responses import Evidence, Ranking
@@ -81,7 +81,8 @@ class Rankings:
         self._context.require_served(snapshot)
         _require_release(snapshot)
         await self._leaderboards.rows.update_all(snapshot)
-        baseline, winner = await self._chain.fetch_baseline_score(snapshot), snapshot.winner
+        check = await self._chain.fetch_ranked(snapshot, snapshot.competition.details.checks)
+        baseline, winner = check.champion_score, snapshot.winner
         results = [
             *self._list_results(snapshot, baseline, with_private=with_private),
             *await self._fetch_verdicts(snapshot),
@@ -117,7 +118,7 @@ class Rankings:
     async def _fetch_verdicts(self, snapshot: Snapshot) -> list[Result]:
         results = []
         for index in range(snapshot.competition.details.checks + 1, snapshot.project.head):
-            submission = await self._chain.market.fetch_submission(snapshot.project_id, SubmissionIndex(index))
+            submission = await self._chain.fetch_ranked(snapshot, index)
             is_overturned = submission.outcome is Outcome.IMPROVED and index != snapshot.project.champion_index
             if submission.outcome in SCORED and not is_overturned:
                 results.append(Result(submission.contributor, submission.challenger_score, Evidence.VERIFIED))

@@ -112,17 +112,29 @@ class Registrations:
         if objection := self.find_objection(snapshot, funds, account):
             raise decline(objection)
 
-    def find_objection(self, snapshot: Snapshot, funds: Funds, account: Address = ZERO_ADDRESS) -> str:
-        """Return why the relayer takes no registration from an account, by default a new one, or an empty string."""
+    async def fetch_objection(self, snapshot: Snapshot) -> str:
+        """Return why a new account cannot register, or an empty string. Funds are read only if they matter."""
+        return self._find_closure(snapshot) or self.find_objection(snapshot, await self._context.wallet.fetch_funds())
+
+    def _find_closure(self, snapshot: Snapshot) -> str:
+        """Return why a competition is closed to free registrations, whatever the funds, or an empty string."""
         if objection := self._context.find_objection(snapshot):
             return objection
-        closes_at = snapshot.competition.deadline - self._settings.deadline_margin_seconds
-        if snapshot.phase is not Phase.REGISTRATION or snapshot.now >= closes_at:
+        if snapshot.phase is not Phase.REGISTRATION or self._count_seconds_left(snapshot) <= 0:
             return f"free registration ends {self._settings.deadline_margin_seconds} seconds before the deadline"
+        return ""
+
+    def _count_seconds_left(self, snapshot: Snapshot) -> int:
+        return snapshot.competition.deadline - self._settings.deadline_margin_seconds - snapshot.now
+
+    def find_objection(self, snapshot: Snapshot, funds: Funds, account: Address = ZERO_ADDRESS) -> str:
+        """Return why the relayer takes no registration from an account, by default a new one, or an empty string."""
+        if closure := self._find_closure(snapshot):
+            return closure
         query = "SELECT count(DISTINCT account) FROM entries WHERE project = ? AND account != ?"
         if self._database.read_value(query, snapshot.project_id, account) >= self._settings.entries_per_competition:
             return f"the relayer has registered its {self._settings.entries_per_competition:,} entrants here"
-        if closes_at - snapshot.now < self._count_rounds_ahead(snapshot, funds) * ROUND_SECONDS:
+        if self._count_seconds_left(snapshot) < self._count_rounds_ahead(snapshot, funds) * ROUND_SECONDS:
             return "the relayer has more entries in its queue than it can send before the deadline"
         return self._find_gas_objection(snapshot, funds)
 

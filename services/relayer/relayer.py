@@ -92,7 +92,7 @@ class Relayer:
 
     async def fetch_offer(self, snapshot: Snapshot) -> Offer:
         """Return what a new entrant would get in a competition now."""
-        no_entries = self.registrations.find_objection(snapshot, await self.context.wallet.fetch_funds())
+        no_entries = await self.registrations.fetch_objection(snapshot)
         if self.takedowns.is_listed(snapshot.project_id):
             no_entries = TAKEN_DOWN
         no_bonds = await self.bonds.find_refusal(snapshot)

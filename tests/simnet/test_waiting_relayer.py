@@ -25,7 +25,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 
 BLOCK_SECONDS = 12
-DAILY_CREDITS = 1_500_000
+DAILY_CREDITS = 1_000_000
 REACTION_SECONDS = MINUTE + 2 * BLOCK_SECONDS
 
 
@@ -81,8 +81,9 @@ class World:
         self.chain.calls.clear()
         await self.wait(MAX_WAIT_SECONDS)
         daily = compute_credits(self.chain.calls) * DAY // MAX_WAIT_SECONDS
-        print(f"{phase.name}: {daily:,} credits a day")  # noqa: T201  # for docs/figures.md
         assert daily < DAILY_CREDITS, self.chain.calls
+        assert self.chain.calls["eth_getLogs"] <= MAX_WAIT_SECONDS // MINUTE  # only the clock's check for events
+        assert phase is Phase.REGISTRATION or not self.chain.calls["eth_maxPriorityFeePerGas"]  # no read of funds
         assert (await self.contest.fetch()).phase is phase
 
     async def release(self) -> None:

@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 
-from services.relayer.claim_plan import PROMPT_CLAIMS, Plan, Situation, list_beaten, plan_claim
+from services.relayer.claim_plan import PROMPT_CLAIMS, Plan, Situation, find_unclaimed, list_beaten, plan_claim
 from services.relayer.model import Model
 from zarathustra.core.competition import Claim, ClaimStatus
 
@@ -44,6 +44,14 @@ def test_best_models_have_the_bonds_in_any_order_of_arrival(bonds, claimed):
         end = receive(replace(START, spare_bonds=bonds, is_scoring=True), *order)
         assert set(end.own.values()) == set(map(build_claim, models[:claimed]))
         assert plan_claim(end) is None
+
+
+def test_runner_up_is_unclaimed_until_it_has_a_bond():
+    models = [build_model(9), build_model(5), build_model(2)]
+    first, both = (dict(enumerate(map(build_claim, models[:count]), 1)) for count in (1, 2))
+    assert find_unclaimed(models, first, has_runner_up=True) is models[1]
+    assert find_unclaimed(models, first, has_runner_up=False) is None
+    assert find_unclaimed(models, both, has_runner_up=True) is None
 
 
 def test_private_model_is_claimed_only_while_it_leads():

@@ -47,7 +47,11 @@ ATTEMPT_BLOCKS: Final = 100
 CREATION_GAS: Final = 600_000
 
 Calls = defaultdict[str, Counter[str]]
-"""RPC calls by service and method."""
+"""RPC calls by service, and by method or contract function."""
+
+FUNCTIONS: Final = {
+    format_data(entry.selector): name for one in abi.CONTRACTS for name, entry in abi.load_abi(one).functions.items()
+}
 
 
 @dataclass(frozen=True)
@@ -127,7 +131,7 @@ class Bench:
                 sum(value for name, value in table.items() if name.startswith(service)) / SITES
                 for table in (calls, cpu, memory)
             )
-            methods = dict(self.calls[service].most_common(4)) or ""
+            methods = dict(self.calls[service].most_common(8)) or ""
             print(f"{service or 'total':14}{made / count:16.1f}{spent / count:13.0f}{held / MIB:10.0f}  {methods}")
         print("restarted services:", sum(one.restarts for one in self.devnet.supervisor.processes))
 
@@ -183,9 +187,7 @@ async def count_calls(node_url: str, calls: Calls) -> AsyncIterator[str]:
 
     async def forward(request: web.Request) -> web.Response:
         body = await request.json()
-        calls[request.match_info["service"]].update(
-            one["method"] for one in (body if isinstance(body, list) else [body])
-        )
+        calls[request.match_info["service"]].update(map(name_call, body if isinstance(body, list) else [body]))
         async with session.post(node_url, json=body) as response:
             return web.json_response(body=await response.read())
 
@@ -193,6 +195,12 @@ async def count_calls(node_url: str, calls: Calls) -> AsyncIterator[str]:
     app.add_routes([web.post("/{service}", forward)])
     async with aiohttp.ClientSession() as session, serve_http(app, "127.0.0.1:0") as port:
         yield f"http://127.0.0.1:{port}"
+
+
+def name_call(call: Mapping[str, Any]) -> str:
+    """Return the contract function that a JSON-RPC call reads, or else its method."""
+    method: str = call["method"]
+    return FUNCTIONS.get(call["params"][0].get("data", "")[:10], method) if method == "eth_call" else method
 
 
 def percentile(values: Sequence[float], percent: float) -> float:

@@ -127,7 +127,7 @@ class ChainTaskSender:
         self._sender = sender
         self._curve = curve
         self._center = SendingContract(sender, center)
-        self._certificates = SharedSender(self._post_certificates, most=MAX_TOGETHER)
+        self._certificates = SharedSender(self._post_certificates, most=MAX_TOGETHER, would_succeed=self._would_accept)
         self._deployment = deployment
         self._governance = SendingContract(sender, deployment.get_contract(abi.GOVERNANCE))
 
@@ -232,6 +232,15 @@ class ChainTaskSender:
             return (await self._center.send("submitTask", tasks[0].info, tasks[0].certificate)).receipt
         total = self._curve.aggregate_signatures([one.certificate.signature for one in ready])
         return (await self._center.send("submitTasks", tasks, self._curve.g2_to_eip2537(total))).receipt
+
+    async def _would_accept(self, ready: _CertificateToPost) -> bool:
+        try:
+            await self._center.simulate(
+                "submitTask", build_task_info(ready.certificate), self._build_certificate(*ready)
+            )
+        except Invalid:
+            return False
+        return True
 
     def _build_vote(self, vote: CastVote, slot: Slot) -> SignedVote:
         return SignedVote(vote.evaluation, vote.approved, 1 << slot, self._curve.g2_to_eip2537(vote.signature))

@@ -61,12 +61,12 @@ async def test_four_simultaneous_certificates_settle_in_one_transaction(market: 
         backend.verify(key, vote_digest(market.domain, vote), backend.g2_from_eip2537(posted.signature))
 
 
-async def test_other_tasks_settle_when_one_in_the_batch_is_already_settled(market: TestMarket) -> None:
+async def test_other_tasks_settle_together_when_one_in_the_batch_is_already_settled(market: TestMarket) -> None:
     certificates = await certify_baselines(market, 3)
     await market.post(certificates[1], operator=1)
     first, refused, last = await post_together(market, certificates)
     assert isinstance(first, Receipt)
-    assert isinstance(last, Receipt)
+    assert last == first
     assert isinstance(refused, Invalid)
     assert refused.details["error"] == "TaskNotOpen"
     assert await market.tasks.fetch_open_tasks() == []

@@ -82,6 +82,30 @@ async def test_rejected_item_fails_alone_and_the_others_are_sent() -> None:
     assert chain.sent[4:] == [[BAD]]
 
 
+async def is_good(thing: int) -> bool:
+    return thing != BAD
+
+
+async def test_items_that_would_succeed_stay_together_when_one_is_rejected() -> None:
+    chain = Chain()
+    sender = SharedSender(chain.send, most=MOST, would_succeed=is_good)
+    first, bad, last = await within(asyncio.gather(*map(sender.send, (1, BAD, 2)), return_exceptions=True))
+    assert chain.sent == [[1, BAD, 2], [1, 2], [BAD]]
+    assert (first.gas_used, last.gas_used) == (GAS // 2, GAS // 2)
+    assert isinstance(bad, Invalid)
+
+
+async def test_items_that_fail_only_together_are_sent_alone() -> None:
+    chain = Chain()
+
+    async def send_one(things: Sequence[int]) -> Receipt:
+        return await chain.send(things if len(things) == 1 else [BAD])
+
+    sender = SharedSender(send_one, most=MOST, would_succeed=is_good)
+    await within(asyncio.gather(*map(sender.send, (1, 2))))
+    assert chain.sent == [[BAD], [1], [2]]
+
+
 async def test_transaction_is_watched_until_its_last_waiter_is_cancelled() -> None:
     chain = Chain()
     chain.is_mining.clear()

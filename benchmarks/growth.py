@@ -141,14 +141,15 @@ async def follow_tasks(count: int, watch: Watch) -> None:
     """Measure a performer that follows open tasks over several idle blocks."""
     async with open_chain(count) as (chain, driver):
         seeds, signer = driver.build_seeds(confirmations=1), EcdsaSigner(KEYS.ecdsa, DOMAIN)
+        moves = TaskUpdates(chain, driver.clock)
 
         async def refuse(*_: object, **__: object) -> None:
             raise RuntimeError("no seed is due")
 
         ports = Ports(
             reader=chain,
-            view=ChainView(chain, driver.clock, seeds),
-            moves=TaskUpdates(chain, driver.clock),
+            view=ChainView(chain, driver.clock, seeds, moves),
+            moves=moves,
             market=chain,
             floors=FeeFloors({}),
             clock=driver.clock,

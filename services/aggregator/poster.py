@@ -20,6 +20,7 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from services.aggregator.fold_loop import ReadTask
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.core.aggregation.rules import may_certify
@@ -29,7 +30,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound, Message, TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, turn_of
-from zarathustra.core.types import Address, BlockNumber, Slot, Topic
+from zarathustra.core.types import Address, BlockNumber, Slot, TaskId, Topic
 from zarathustra.core.vote import Vote
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.records import EnvelopeSigner, GetTimeMs, build_record, read_message
@@ -50,6 +51,8 @@ class PosterPorts:
     signer: EnvelopeSigner
     domain: Domain  # AttestationCenter's
     get_time_ms: GetTimeMs
+    read_task: ReadTask  # shares its cache with the vote count; a stale task only costs a failed simulation
+    get_poster: Callable[[TaskId], Address | None]  # the account that settled a task, if that is known already
 
 
 FileConflict = Callable[[ConflictFound], Awaitable[None]]
@@ -71,6 +74,7 @@ class Poster:
             MAX_MET
         )  # its Kafka position, and the block at which handling ended
         self._arrived_at: BlockNumber | None = None  # of the latest certificate
+        self._burst_at: BlockNumber | None = None  # the latest block in which several arrived
         self._log = get_logger(component="poster")
         self._posts = metrics.counter(
             "posts", "Certificate posts by result: `posted`, `not_needed` or a reason", ["ending"]
@@ -123,10 +127,10 @@ class Poster:
         """
         clock, reader, vote = self._ports.clock, self._ports.reader, _vote_of(certificate)
         head = first = await clock.wait_for(0)
-        task = await reader.fetch_task(vote.task_id)
+        task = (await self._ports.read_task(vote.task_id)).task
         if not may_certify(task, vote, _next_block(head)):
             return task
-        is_burst, self._arrived_at = self._arrived_at == first, first
+        is_burst = self._note_arrival(first)
         if is_burst and may_certify(task, vote, BlockNumber(head + self._takeover_blocks + SPARE_BLOCKS)):
             head = await clock.wait_for_next(after=head)
         # Unlike `is_turn_of`, this reads the rotation once, and not at each block for each waiting certificate.
@@ -138,7 +142,14 @@ class Poster:
             if turn_of(members.operators, _next_block(head), turn_blocks).operator_id == self._ports.signer.operator_id:
                 break
             head = await clock.wait_for_next(after=head)
-        return task if head == first else await reader.fetch_task(vote.task_id)
+        return task if head == first else (await self._ports.read_task(vote.task_id)).task
+
+    def _note_arrival(self, head: BlockNumber) -> bool:
+        """Count a certificate, and return whether several arrived in this block or the one before."""
+        if self._arrived_at == head:
+            self._burst_at = head
+        self._arrived_at = head
+        return self._burst_at in (head, head - 1)
 
     async def _post(self, certificate: CertificateIssued, task: Task) -> Sequence[Record]:
         evaluation = certificate.proposal.evaluation
@@ -182,8 +193,10 @@ class Poster:
 
         The record id depends only on the transaction, so a repeated report is recognized as a duplicate.
         """
-        posting = await self._ports.reader.fetch_posting(task, _vote_of(certificate))
-        if posting is None or posting.sender != Address(self._ports.sender.operator_id):
+        ports, own = self._ports, Address(self._ports.sender.operator_id)
+        may_be_ours = not certificate.approved or ports.get_poster(task.task_id) in (None, own)
+        posting = await ports.reader.fetch_posting(task, _vote_of(certificate)) if may_be_ours else None
+        if posting is None or posting.sender != own:
             self._posts.labels(ending="not_needed").inc()
             return ()
         return [self._report_posted(certificate, posting.receipt)]

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
+from typing import NamedTuple
 
 from services.aggregator.changelog import SERVICE, changelog_catalogue, changelog_topic
 from services.aggregator.conflicts import ConflictFiler, FilerPorts
@@ -45,6 +46,14 @@ CHANGELOG_POLL_S = 15.0
 DRAIN_SECONDS = 3.0
 
 
+class TaskCache(NamedTuple):
+    """The chain reads that the vote count and the poster share."""
+
+    tasks: Tasks
+    seeds: SeedDeriver
+    updates: ChainUpdatesReader
+
+
 async def start(settings: Settings, runtime: Runtime) -> None:
     """Run the aggregator until it is stopped."""
     async with AsyncExitStack() as stack:
@@ -57,6 +66,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             open_kafka(settings, runtime, group=group_name(POSTER, signer.operator_id), topics=(Topic.CERTIFICATES,))
         )
         backend = load_backend(FAST)
+        cache = build_task_cache(chain)
         fold = FaustFold(
             StreamSettings(
                 settings.bus_access,
@@ -65,11 +75,11 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 partitions,
                 instance_id=settings.kafka_instance_id,
             ),
-            build_fold_ports(chain, bus, signer, backend, runtime),
+            build_fold_ports(chain, cache, bus, signer, backend, runtime),
             settings.rules,
             runtime.metrics,
         )
-        post = build_poster(settings, runtime, chain, bus, key)
+        post = build_poster(settings, runtime, chain, cache, bus, key)
         await stack.enter_async_context(serve_node_api(runtime, settings.node_api_listen))
         await serve(
             runtime,
@@ -99,19 +109,23 @@ async def prepare_topics(access: BusAccess, operator: OperatorId) -> int:
     return layout.partitions
 
 
+def build_task_cache(chain: OperatorChain) -> TaskCache:
+    seeds = SeedDeriver(reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=1)
+    updates = ChainUpdatesReader(chain.rpc, chain.deployment)
+    view = ChainView(chain.reader, chain.clock, seeds, TaskUpdates(updates, chain.clock))
+    return TaskCache(Tasks(view, chain.clock), seeds, updates)
+
+
 def build_fold_ports(
-    chain: OperatorChain, bus: Bus, signer: EcdsaSigner, backend: BlsBackend, runtime: Runtime
+    chain: OperatorChain, cache: TaskCache, bus: Bus, signer: EcdsaSigner, backend: BlsBackend, runtime: Runtime
 ) -> FoldPorts:
     """Build the dependencies of the aggregator's main loop, which collects votes into certificates."""
-    seeds = SeedDeriver(reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=1)
-    moves = TaskUpdates(ChainUpdatesReader(chain.rpc, chain.deployment), chain.clock)
-    view = ChainView(chain.reader, chain.clock, seeds, moves)
-    tasks, patience = Tasks(view, chain.clock), EarlyRecordPolicy(view, chain.clock, runtime.now_ms)
-    intake = Intake(tasks, seeds, chain.domain, patience)
+    patience = EarlyRecordPolicy(cache.tasks.view, chain.clock, runtime.now_ms)
+    intake = Intake(cache.tasks, cache.seeds, chain.domain, patience)
     interpreter = Interpreter(EffectPorts(backend, signer, chain.domain, runtime.now_ms), runtime.metrics)
     return FoldPorts(
         intake=intake.read,
-        read_task=tasks.read,
+        read_task=cache.tasks.read,
         perform=interpreter.perform,
         send=bus.producer.send,
         dead_letters=group_topics(group_name(SERVICE, signer.operator_id)).dead_letters,
@@ -119,7 +133,9 @@ def build_fold_ports(
     )
 
 
-def build_poster(settings: Settings, runtime: Runtime, chain: OperatorChain, bus: Bus, key: EcdsaSecretKey) -> Job:
+def build_poster(
+    settings: Settings, runtime: Runtime, chain: OperatorChain, cache: TaskCache, bus: Bus, key: EcdsaSecretKey
+) -> Job:
     """Build the background job that posts the operators' aggregated votes (certificates) on chain.
 
     Only the elected leader among the replicas runs the job, because they all send from the same account.
@@ -138,6 +154,8 @@ def build_poster(settings: Settings, runtime: Runtime, chain: OperatorChain, bus
             signer=EcdsaSigner(key, chain.domain),
             domain=chain.domain,
             get_time_ms=runtime.now_ms,
+            read_task=cache.tasks.read,
+            get_poster=cache.updates.posters.get,
         ),
         runtime.metrics,
         takeover_blocks=settings.takeover_blocks,

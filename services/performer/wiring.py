@@ -56,11 +56,12 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
         lambda project, token: fetch_gas_quote(parts.chain.rpc, parts.chain.deployment.get_market(project), token),
         runtime.metrics,
     )
+    moves = TaskUpdates(ChainUpdatesReader(parts.chain.rpc, parts.chain.deployment), parts.chain.clock)
     performer = Performer(
         Ports(
             reader=parts.chain.reader,
-            view=ChainView(parts.chain.reader, parts.chain.clock, parts.seeds),
-            moves=TaskUpdates(ChainUpdatesReader(parts.chain.rpc, parts.chain.deployment), parts.chain.clock),
+            view=ChainView(parts.chain.reader, parts.chain.clock, parts.seeds, moves),
+            moves=moves,
             market=MarketReader(parts.chain.rpc, parts.chain.deployment),
             floors=parse_floors(settings.min_fee, settings.min_token_fees),
             clock=parts.chain.clock,

@@ -11,7 +11,7 @@ from typing import Any, Final
 from services.aggregator.fold_loop import FoldLoop
 from services.aggregator.settings import Settings as AggregatorSettings
 from services.aggregator.stream import SOURCES
-from services.aggregator.wiring import POSTER, build_fold_ports, build_poster
+from services.aggregator.wiring import POSTER, build_fold_ports, build_poster, build_task_cache
 from services.indexer import wiring as indexer
 from services.indexer.settings import Settings as IndexerSettings
 from services.notifier import wiring as notifier
@@ -147,14 +147,14 @@ def build_aggregator(operator: Operator) -> RunService:
         key = load_operator_key(settings)
         bus = lifetime.build_bus(group_name(POSTER, operator.operator_id), [Topic.CERTIFICATES])
         async with lifetime.consumer(group_name("aggregator", operator.operator_id), SOURCES) as consumer:
-            signer = EcdsaSigner(key, chain.domain)
-            ports = build_fold_ports(chain, bus, signer, load_backend(FAST), runtime)
+            signer, cache = EcdsaSigner(key, chain.domain), build_task_cache(chain)
+            ports = build_fold_ports(chain, cache, bus, signer, load_backend(FAST), runtime)
             fold = FoldLoop(ports, DictTable(), settings.rules, runtime.metrics)
             jobs: Mapping[str, Job] = {
                 "clock": lambda: follow_chain(chain, runtime),
                 "fold": lambda: run_over_dict(fold, consumer, runtime.stop),
                 "timer": lambda: fold.run_timer(chain.clock, runtime.stop),
-                "poster": build_poster(settings, runtime, chain, bus, key),
+                "poster": build_poster(settings, runtime, chain, cache, bus, key),
             }
             await runtime.run_jobs(jobs)
 

@@ -4,8 +4,8 @@ Anyone can open tasks, so polling each one at every block would let an attacker 
 """
 
 import asyncio
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, Protocol
 
 from zarathustra.chain import abi
@@ -13,16 +13,19 @@ from zarathustra.chain.calls import build_header_call
 from zarathustra.chain.events.logs import LogFilter, fetch_logs_between
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
+from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.task import Task
-from zarathustra.core.types import BlockHash, BlockNumber, TaskId
+from zarathustra.core.types import Address, BlockHash, BlockNumber, TaskId
 from zarathustra.operator.chain_state.head import BlockClock
 
 MOVES: Final = ("TaskRejected", "TaskSubmitted", "TaskExpired")  # all other changes happen at known blocks
 OVERLAP_BLOCKS: Final = 2  # read again: a node may index a block's logs a moment after it has the block
 MAX_GAP_BLOCKS: Final = 64  # after a longer gap, every task is reread
+MAX_POSTERS: Final = 10_000  # as many tasks as a performer tracks
 
 
 class UpdatesReader(Protocol):
@@ -39,10 +42,11 @@ class UpdatesReader(Protocol):
 
 @dataclass(frozen=True)
 class ChainUpdatesReader:
-    """Implementation of `UpdatesReader` over JSON-RPC."""
+    """Implementation of `UpdatesReader` over JSON-RPC. `posters` has the account that settled each recent task."""
 
     rpc: Rpc
     deployment: Deployment
+    posters: BoundedDict[TaskId, Address] = field(default_factory=lambda: BoundedDict(MAX_POSTERS))
 
     async def fetch_block_hash(self, number: BlockNumber) -> BlockHash:
         """Return a block's hash, giving each node a moment to receive the block."""
@@ -62,6 +66,11 @@ class ChainUpdatesReader:
         center = self.deployment.get_contract(abi.ATTESTATION_CENTER)
         hashes = tuple(center.abi.get_event(name).hash for name in MOVES)
         logs = await fetch_logs_between(self.rpc, LogFilter((center.address,), hashes), first, last)
+        settles = center.abi.get_event(TaskSubmitted.__name__)
+        for log in logs:
+            if log.topics[0] == settles.hash:
+                fact = abi.decode_fact_of(TaskSubmitted, settles, log.topics, log.data)
+                self.posters[fact.task_id] = Address(fact.aggregator)
         return {TaskId(log.topics[1]) for log in logs}
 
 
@@ -87,6 +96,11 @@ class TaskUpdates:
         self._clock = clock
         self._seen: _CheckedHead | None = None
         self._looking: tuple[BlockNumber, asyncio.Task[News]] | None = None
+        self._listeners: list[Callable[[News], None]] = []
+
+    def subscribe(self, listener: Callable[[News], None]) -> None:
+        """Call `listener` with the result of every check, whoever asked for it."""
+        self._listeners.append(listener)
 
     async def wait(self, task_id: TaskId, *, after: BlockNumber, until: int) -> None:
         """Wait until the task may have changed since block `after`, or until block `until`.
@@ -132,7 +146,10 @@ class TaskUpdates:
             raise Retry(Reason.STALE_HEAD, "node lacks its head", number=head)
         tasks = None if seen is None else await self._fetch_changed_tasks(seen, head)
         self._seen = _CheckedHead(head, block_hash)
-        return News(head if seen is None else seen.number, tasks)
+        news = News(head if seen is None else seen.number, tasks)
+        for listener in self._listeners:
+            listener(news)
+        return news
 
     async def _fetch_changed_tasks(self, seen: _CheckedHead, head: BlockNumber) -> Collection[TaskId] | None:
         if not 0 < head - seen.number <= MAX_GAP_BLOCKS:

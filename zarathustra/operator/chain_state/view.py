@@ -6,20 +6,19 @@ Untrusted records trigger these reads, so the cache keeps a flood of records fro
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Final, TypeVar
 
 from zarathustra.chain.port import TaskReader
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.task import OperatorSet, Task, TaskStatus, next_look
-from zarathustra.core.types import BlockNumber, OperatorId, Seed, SetVersion, TaskId
+from zarathustra.core.task import OperatorSet, Task, TaskStatus, effective_attempt, next_look
+from zarathustra.core.types import Attempt, BlockNumber, OperatorId, Seed, SetVersion, TaskId
 from zarathustra.gateways.directory import LISTED_SETS
 from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
-from zarathustra.operator.chain_state.task_updates import TaskUpdates
+from zarathustra.operator.chain_state.task_updates import News, TaskUpdates
 
 MAX_KNOWN_TASKS: Final = 10_000  # an attacker can replay old records; evicted tasks are read again
 
@@ -35,11 +34,19 @@ class _CachedFinalTask:
     next_look: BlockNumber
 
 
+@dataclass(frozen=True)
+class _FollowedTask:
+    """A task that stays cached until it may have changed, and the attempt during which it was read."""
+
+    task: Task
+    attempt: Attempt | None
+
+
 class ChainView:
     """Caches chain reads until a new block arrives. Safe for concurrent use within one event loop.
 
-    If the change tracker `moves` is given, an open task stays cached across blocks until it may have changed. This
-    saves requests in a service that reads all its tasks at every block.
+    If the change tracker `moves` is given, a task stays cached across blocks until it may have changed. The requests
+    per task then do not depend on how long it waits.
     """
 
     def __init__(
@@ -52,9 +59,11 @@ class ChainView:
         self._reads: dict[Hashable, asyncio.Future[Any]] = {}
         self._final = BoundedDict[TaskId, _CachedFinalTask](MAX_KNOWN_TASKS)
         self._moves = moves
-        self._open = BoundedDict[TaskId, Task](MAX_KNOWN_TASKS)  # valid at the head `_looked_at`
-        self._looked_at: BlockNumber | None = None
+        self._followed = BoundedDict[TaskId, _FollowedTask](MAX_KNOWN_TASKS)
+        self._checks = 0  # how often `moves` has reported
         self._listed: frozenset[OperatorId] | None = None
+        if moves is not None:
+            moves.subscribe(self._evict_changed_tasks)
 
     async def fetch_task(self, task_id: TaskId) -> Task:
         """Return a task. Raises Retry if the node does not respond or does not know the task yet."""
@@ -99,25 +108,44 @@ class ChainView:
         return await self._read_once_per_block(("time",), self._reader.fetch_head_time)
 
     async def _read_task(self, task_id: TaskId) -> Task:
-        if self._moves is not None:
-            await self._read_once_per_block(("moves",), partial(self._evict_changed_tasks, self._moves))
-        if (still := self._open.get(task_id)) is not None:
-            return still
         head = self._clock.head
+        if not await self._check_moves(head):
+            return await fetch_announced_task(self._reader, task_id)
+        known = self._followed.get(task_id)
+        if known is not None and not _is_outdated(known, head):
+            return known.task
+        checks = self._checks
         task = await fetch_announced_task(self._reader, task_id)
-        if task.status is TaskStatus.OPEN and head == self._looked_at:  # otherwise it may have changed since
-            self._open[task_id] = task
+        if checks == self._checks and self._may_follow(task, head):  # a later check may have reported a change
+            self._followed[task_id] = _FollowedTask(task, effective_attempt(task, head))
         return task
 
-    async def _evict_changed_tasks(self, moves: TaskUpdates) -> None:
-        head = self._clock.head
-        news = await moves.fetch_task_changes(head)
-        if news.tasks is None or news.since != self._looked_at:
-            self._open.clear()
-        else:
-            for task_id in news.tasks:
-                self._open.pop(task_id, None)
-        self._looked_at = head
+    async def _check_moves(self, head: BlockNumber) -> bool:
+        """Evict the tasks that may have changed up to `head`. Return False if that cannot be known."""
+        if self._moves is None or head < 0:
+            return False
+        try:
+            await self._moves.fetch_task_changes(head)
+        except Retry:
+            return False
+        return True
+
+    def _may_follow(self, task: Task, head: BlockNumber) -> bool:
+        """Return whether `moves` would notice a reorg that changes the task.
+
+        The node can answer from a block after `head`, which `moves` has not seen. So an open task must be older than
+        that, and a final one must also have been final at an earlier head.
+        """
+        return task.seed_block <= head if task.status is TaskStatus.OPEN else task.task_id in self._final
+
+    def _evict_changed_tasks(self, news: News) -> None:
+        self._checks += 1
+        if news.tasks is None:
+            self._followed.clear()
+        for task_id in news.tasks or ():
+            known = self._followed.get(task_id)
+            if known is not None and known.task.status is TaskStatus.OPEN:  # only a reorg changes a final task
+                del self._followed[task_id]
 
     async def _fetch_recent_operators(self) -> frozenset[OperatorId]:
         latest = await self._reader.fetch_latest_version()
@@ -149,6 +177,11 @@ class ChainView:
         known, head = self._final.get(task.task_id), self._clock.head
         since = head if known is None else known.since
         self._final[task.task_id] = _CachedFinalTask(task, since, next_look(since, head))
+
+
+def _is_outdated(known: _FollowedTask, head: BlockNumber) -> bool:
+    """Return whether an open task's attempt has ended. It is read again then, in case the node omitted a log."""
+    return known.task.status is TaskStatus.OPEN and effective_attempt(known.task, head) != known.attempt
 
 
 def _is_cacheable(error: BaseException | None) -> bool:

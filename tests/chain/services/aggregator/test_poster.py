@@ -3,6 +3,7 @@
 import asyncio
 
 from services.aggregator.poster import Poster, PosterPorts
+from services.aggregator.wiring import build_task_cache
 from tests.kit.bus.records import deliver
 from tests.kit.chain.market import OPERATOR_KEYS, TestMarket, Verdict, make_params
 from tests.kit.waiting import within
@@ -11,6 +12,8 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound
 from zarathustra.core.types import Topic
 from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader
+from zarathustra.operator.wiring import OperatorChain
 from zarathustra.runtime.records import build_record, read_message
 from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.telemetry.metrics import Metrics
@@ -36,13 +39,35 @@ async def test_first_certificate_of_a_burst_goes_at_once_and_the_others_together
     assert await reader.fetch_open_tasks() == []
 
 
+async def test_account_that_settled_a_task_is_known_from_the_logs_of_changes(market: TestMarket) -> None:
+    await market.owner_market.create_project(make_params())
+    await market.rpc.call("anvil_mine", "0x3")
+    (task_id,) = await market.tasks.fetch_open_tasks()
+    certificate = await market.build_certificate(await market.tasks.fetch_task(task_id), Verdict())
+    block = (await market.post(certificate, operator=1)).block_number
+
+    updates = ChainUpdatesReader(market.rpc, market.deployment)
+    assert await updates.fetch_moved_tasks(block, block) == {task_id}
+    assert updates.posters == {task_id: market.operators[1].address}
+
+
 async def post(
     market: TestMarket, reader: ChainTaskReader, certificates: list[CertificateIssued]
 ) -> list[CertificatePosted]:
     """Give all certificates to the first operator's poster at once, and return its `CertificatePosted` messages."""
     signer = EcdsaSigner(OPERATOR_KEYS[0].ecdsa, market.domain)
     clock = BlockClock(reader.fetch_block_number, poll_seconds=0.01)
-    ports = PosterPorts(reader, market.task_sender(), clock, signer, market.domain, lambda: 0)
+    cache = build_task_cache(OperatorChain(market.rpc, reader, clock, market.deployment, market.domain))
+    ports = PosterPorts(
+        reader,
+        market.task_sender(),
+        clock,
+        signer,
+        market.domain,
+        lambda: 0,
+        cache.tasks.read,
+        cache.updates.posters.get,
+    )
     poster = Poster(ports, Metrics("aggregator"), takeover_blocks=0, file_conflict=refuse)
     records = [build_record(Topic.CERTIFICATES, one, signer=signer, time_ms=0) for one in certificates]
     running = asyncio.create_task(clock.run(asyncio.Event()))

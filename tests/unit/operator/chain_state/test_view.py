@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import pytest
@@ -12,7 +12,7 @@ from tests.kit.signing.operators import make_keys, seal_operators
 from tests.kit.waiting import let_others_run
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.task import OperatorSet, Task, TaskStatus
+from zarathustra.core.task import OperatorSet, Task, TaskStatus, attempt_end
 from zarathustra.core.types import SetVersion, TaskId
 from zarathustra.operator.chain_state.task_updates import OVERLAP_BLOCKS, TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
@@ -82,9 +82,14 @@ async def test_second_settlement_resets_the_reread_backoff(scene: Scene) -> None
         assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.OPEN
 
 
+def follow(scene: Scene, moves: TaskUpdates | None = None) -> ChainView:
+    clock, seeds = scene.driver.clock, scene.driver.build_seeds(confirmations=1)
+    return ChainView(scene.chain, clock, seeds, moves or TaskUpdates(scene.chain, clock))
+
+
 async def test_followed_open_task_is_reread_only_when_it_may_have_changed(scene: Scene) -> None:
-    clock, task_id = scene.driver.clock, scene.task.task_id
-    view = ChainView(scene.chain, clock, scene.driver.build_seeds(confirmations=1), TaskUpdates(scene.chain, clock))
+    view, task_id = follow(scene), scene.task.task_id
+    await scene.driver.mine_to(scene.task.seed_block)
 
     async def look_at_each_block() -> int:
         for _ in range(5):
@@ -98,6 +103,69 @@ async def test_followed_open_task_is_reread_only_when_it_may_have_changed(scene:
     assert await look_at_each_block() == 1 + OVERLAP_BLOCKS
     await scene.driver.reorganise(2, mined=3)
     assert await look_at_each_block() == 2 + OVERLAP_BLOCKS
+
+
+async def test_followed_task_stays_cached_while_others_check_for_changes(scene: Scene) -> None:
+    moves = TaskUpdates(scene.chain, scene.driver.clock)
+    view, task_id = follow(scene, moves), scene.task.task_id
+
+    async def pass_blocks() -> None:
+        for _ in range(4):
+            await scene.driver.mine()
+            await moves.fetch_task_changes(scene.chain.head)
+
+    for _ in range(3):
+        await pass_blocks()
+        assert await view.fetch_task(task_id) == scene.task
+    assert scene.chain.task_reads == 1
+    scene.chain.close_task(task_id)
+    await pass_blocks()
+    assert (await view.fetch_task(task_id)).status is TaskStatus.SETTLED
+
+
+async def test_followed_final_task_is_read_twice_unless_there_is_a_reorg(scene: Scene) -> None:
+    view, task_id = follow(scene), scene.task.task_id
+    scene.chain.close_task(task_id)
+    for _ in range(32):
+        assert (await view.fetch_task(task_id)).status is TaskStatus.SETTLED
+        await scene.driver.mine()
+    assert scene.chain.task_reads == 2
+    scene.chain.put_task(scene.task)
+    await scene.driver.reorganise(33, mined=33)
+    assert (await view.fetch_task(task_id)).status is TaskStatus.OPEN
+
+
+@pytest.mark.parametrize("change", [{"status": TaskStatus.SETTLED}, {"seed_block": 99}], ids=["settled", "opened"])
+async def test_task_from_an_orphaned_block_after_the_head_is_not_followed(scene: Scene, change: Any) -> None:
+    """The clock never sees that block, so no reorg is noticed."""
+    view, task_id = follow(scene), scene.task.task_id
+    orphaned = scene.chain.put_task(replace(scene.task, **change))
+    assert await view.fetch_task(task_id) == orphaned
+    scene.chain.put_task(scene.task)
+    await scene.driver.mine()
+    assert await view.fetch_task(task_id) == scene.task
+
+
+async def test_followed_task_is_reread_after_its_attempt_if_the_node_omits_a_log(scene: Scene) -> None:
+    view, task_id = follow(scene), scene.task.task_id
+    await scene.driver.mine_to(scene.task.seed_block)
+    await view.fetch_task(task_id)
+    settled = scene.chain.put_task(replace(scene.task, status=TaskStatus.SETTLED))
+    await scene.driver.mine_to(attempt_end(scene.task, scene.task.attempt) + 1)
+    assert await view.fetch_task(task_id) == settled
+
+
+async def test_followed_task_is_read_directly_while_the_node_serves_no_logs(scene: Scene) -> None:
+    async def fail(*_: object) -> set[TaskId]:
+        raise AWAY
+
+    view, task_id = follow(scene), scene.task.task_id
+    await scene.driver.mine_to(scene.task.seed_block)
+    await view.fetch_task(task_id)
+    scene.chain.fetch_moved_tasks = fail
+    scene.chain.close_task(task_id)
+    await scene.driver.mine()
+    assert (await view.fetch_task(task_id)).status is TaskStatus.SETTLED
 
 
 async def test_unknown_task_is_requested_once_per_block(scene: Scene) -> None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from services.aggregator.conflicts import ConflictFiler, FilerPorts
+from services.aggregator.intake import Tasks
 from services.aggregator.poster import Poster, PosterPorts
 from tests.kit.aggregation.signed import (
     TURN_BLOCKS,
@@ -33,6 +34,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Slot, Topic
 from zarathustra.core.vote import Vote
+from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.runtime.records import read_message
 from zarathustra.telemetry.metrics import Metrics
 
@@ -67,12 +69,17 @@ def poster(sender: FakeSender, driver: ChainDriver) -> Poster:
     return build_poster(sender, driver)
 
 
-def build_poster(sender: FakeSender, driver: ChainDriver, metrics: Metrics | None = None) -> Poster:
+def build_poster(
+    sender: FakeSender, driver: ChainDriver, metrics: Metrics | None = None, settled_by: Address | None = None
+) -> Poster:
     metrics = metrics or Metrics("aggregator")
     filer = ConflictFiler(
         FilerPorts(driver.chain, sender, driver.clock, DEPLOYMENT), metrics, takeover_blocks=TAKEOVER_BLOCKS
     )
-    ports = PosterPorts(driver.chain, sender, driver.clock, signer_of(US), DOMAIN, FakeClock().now_ms)
+    tasks = Tasks(ChainView(driver.chain, driver.clock, driver.build_seeds(confirmations=1)), driver.clock)
+    ports = PosterPorts(
+        driver.chain, sender, driver.clock, signer_of(US), DOMAIN, FakeClock().now_ms, tasks.read, lambda _: settled_by
+    )
     return Poster(ports, metrics, takeover_blocks=TAKEOVER_BLOCKS, file_conflict=filer.file)
 
 
@@ -239,7 +246,6 @@ async def test_burst_does_not_give_up_our_turn_if_the_takeover_would_come_too_la
     await post(poster)
     sender.refusal = None
     posting = asyncio.create_task(post(poster))
-    await until_read(driver.chain, 3)
     for block in range(head, TASK.deadline + 2):
         await let_others_run()
         await driver.mine_to(block + 1)
@@ -247,10 +253,40 @@ async def test_burst_does_not_give_up_our_turn_if_the_takeover_would_come_too_la
     assert sender.posted == [CERTIFICATE]
 
 
+async def test_first_certificate_of_a_block_joins_the_burst_of_the_block_before(
+    poster: Poster, sender: FakeSender, driver: ChainDriver
+) -> None:
+    async def arrive(number: int) -> asyncio.Task[list[object]]:
+        task = driver.chain.put_task(build_task(name=number))
+        posting = asyncio.create_task(post(poster, replace(CERTIFICATE, proposal=sign_proposal(task))))
+        await let_others_run()
+        return posting
+
+    driver.chain.turn_blocks = 10**9  # always our turn
+    postings, counts = [], []
+    for numbers in ([2, 3], [4], [], [5]):
+        postings += [await arrive(number) for number in numbers]
+        counts.append(len(sender.posted))
+        await driver.mine()
+        await let_others_run()
+    await asyncio.gather(*postings)
+    assert counts == [1, 2, 3, 4]
+
+
+async def test_posting_is_not_looked_up_if_another_account_settled_the_task(
+    sender: FakeSender, driver: ChainDriver
+) -> None:
+    driver.chain.close_task(TASK.task_id)
+    driver.chain.fetch_posting = None
+    assert await post(build_poster(sender, driver, settled_by=Address(b"\x77" * 20))) == []
+
+
+@pytest.mark.parametrize("settled_by", [None, signer_of(US).operator_id], ids=["unknown", "known"])
 async def test_certificate_redelivered_after_a_crash_reports_the_on_chain_result(
-    poster: Poster, chain: FakeChain, sender: FakeSender
+    poster: Poster, chain: FakeChain, sender: FakeSender, driver: ChainDriver, settled_by: Address | None
 ) -> None:
     (posted,) = await post(poster)
+    poster = build_poster(sender, driver, settled_by=settled_by)
     assert chain.get_task(TASK.task_id).status is TaskStatus.SETTLED
     receipt = Receipt(posted.transaction_hash, BlockNumber(posted.block_number), posted.gas_used)
     evaluation = CERTIFICATE.proposal.evaluation

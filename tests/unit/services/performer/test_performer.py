@@ -112,10 +112,11 @@ class Scene:
             await producer.send(records)
 
         seeds = self.driver.build_seeds(confirmations=CONFIRMATIONS)
+        moves = TaskUpdates(self.chain, self.driver.clock)
         ports = Ports(
             reader=self.chain,
-            view=ChainView(self.chain, self.driver.clock, seeds),
-            moves=TaskUpdates(self.chain, self.driver.clock),
+            view=ChainView(self.chain, self.driver.clock, seeds, moves),
+            moves=moves,
             market=self.chain,
             floors=floors,
             clock=self.driver.clock,

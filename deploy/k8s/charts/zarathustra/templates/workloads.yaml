@@ -35,8 +35,14 @@ kind: Service
 metadata:
   name: {{ include "zarathustra.name" $part }}
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+  {{- $runsOnce := or (eq .service "gateway") (and .spec.disk (not .spec.disk.perReplica)) }}
+  {{- if $runsOnce }}
+  annotations: # Traefik ignores publishNotReadyAddresses, unless it connects to the Service instead of the pod
+    traefik.ingress.kubernetes.io/service.nativelb: "true" # for an Ingress
+    traefik.io/service.nativelb: "true" # for an HTTPRoute
+  {{- end }}
 spec:
-  {{- if or (eq .service "gateway") (and .spec.disk (not .spec.disk.perReplica)) }}
+  {{- if $runsOnce }}
   publishNotReadyAddresses: true # no other pod could answer: a full store is still read, and a portal without Kafka too
   {{- end }}
   selector: {{- $selector | nindent 4 }}

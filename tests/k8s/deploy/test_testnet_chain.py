@@ -22,7 +22,8 @@ def chain(tmp_path_factory: pytest.TempPathFactory) -> Object:
 
 def test_immutable_volume_claims_are_those_of_earlier_releases(chain: Object) -> None:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-    assert chain["volumeClaimTemplates"] == [{"metadata": {"name": "disk"}, "spec": spec}]
+    implied = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}  # the API server added these to theirs
+    assert chain["volumeClaimTemplates"] == [{**implied, "metadata": {"name": "disk"}, "spec": spec}]
 
 
 def test_genesis_funds_the_faucet_of_the_jobs(chain: Object) -> None:

@@ -75,9 +75,14 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
-{{- /* A disk of a StatefulSet; dict "root" $ "size" "1Gi". */ -}}
+{{- /*
+A disk of a StatefulSet; dict "root" $ "size" "1Gi". The API server would add `apiVersion` and `kind` itself, and Argo CD
+with server-side apply would then find the StatefulSet out of sync forever.
+*/ -}}
 {{- define "zarathustra.disk" -}}
-- metadata: {name: disk}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: disk}
   spec:
     accessModes: [ReadWriteOnce]
     {{- with .root.Values.storageClassName }}

@@ -17,7 +17,7 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
-from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.competition import NO_COMPETITION, Competition, Phase
 from zarathustra.core.competition.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.project import ProjectStatus, market_of
@@ -82,7 +82,7 @@ class CompetitionWatcher:
         batch = list(islice(self._watched, MAX_POLLED))
         for project_id in batch:
             self._watched[project_id] = self._watched.pop(project_id)
-        competitions = await asyncio.gather(*map(self._holdout.fetch_competition, batch))
+        competitions = await asyncio.gather(*map(self._fetch_competition, batch))
         active = {}
         for project_id, competition in zip(batch, competitions, strict=True):
             if not (competition.claims or get_ruleset(competition).has_owner_deadlines):
@@ -99,6 +99,12 @@ class CompetitionWatcher:
         """Return the calls that would succeed now: at most one per polled competition, and one page of refunds."""
         calls = await asyncio.gather(*(self._find_phase_call(*item) for item in competitions.items()))
         return [*filter(None, calls), *await self._find_refunds_or_sweep()]
+
+    async def _fetch_competition(self, project_id: ProjectId) -> Competition:
+        is_new = self._watched[project_id].phase is Phase.NONE
+        if is_new and await self._holdout.fetch_phase(project_id) is Phase.NONE:  # a continuous project
+            return NO_COMPETITION
+        return await self._holdout.fetch_competition(project_id)
 
     async def _find_phase_call(self, project_id: ProjectId, competition: Competition) -> HoldoutCall | None:
         for duty in list_duties(CompetitionState(competition), Role.KEEPER):

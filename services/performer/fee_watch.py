@@ -6,6 +6,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.gas_costs import GasQuote, format_gas_price
+from zarathustra.core.project import market_of
 from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.runtime.stopping import finishes_before, watch
 from zarathustra.telemetry.log import get_logger
@@ -38,14 +39,17 @@ class FeeWatch:
 
     async def check(self) -> None:
         """Warn about each noted fee that is too low. If the RPC node fails, the next check continues."""
+        quotes: dict[tuple[int, Address], GasQuote | None] = {}
         for project_id, (token, fee) in list(self._unchecked.items()):
+            key = market_of(project_id), token
             try:
-                gas = await self._fetch_quote(project_id, token)
+                if key not in quotes:
+                    quotes[key] = await self._fetch_quote(project_id, token)
             except (Retry, Invalid) as error:
                 self._log.info("Fee check postponed", project_id=project_id, reason=error.reason.code)
                 return
             del self._unchecked[project_id]
-            if gas is not None and fee < gas.cost:
+            if (gas := quotes[key]) is not None and fee < gas.cost:
                 self._warnings.inc()
                 self._log.warning(
                     "Gas costs more than the fee",

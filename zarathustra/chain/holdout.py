@@ -73,6 +73,13 @@ class HoldoutReader:
             slots=slots.parse(rest[0])[0] if rest else 0,
         )
 
+    async def fetch_phase(self, project_id: ProjectId) -> Phase:
+        """Return the phase of a project's competition, or NONE. This takes one call, and the competition takes four."""
+        if self._deployment.find_holdout(project_id) is None:
+            return Phase.NONE
+        view = self._build_view(project_id, "competitionOf", project_id)
+        return view.parse_struct(await fetch_view(self._rpc, view), Competition).phase
+
     async def fetch_claim(self, project_id: ProjectId, number: int) -> Claim:
         """Return an entrant's claim to have beaten the baseline. Raises Retry if this node has not seen it yet."""
         page = await self.fetch_claim_page(project_id, number, 1)

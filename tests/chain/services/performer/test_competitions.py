@@ -16,6 +16,7 @@ from tests.kit.chain.holdout import (
     make_prize_params,
     open_competition,
 )
+from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import BOND, IMPROVED, OPERATOR_KEYS, TestMarket, Verdict, make_params
 from tests.kit.metrics import count
 from tests.kit.waiting import until
@@ -149,6 +150,20 @@ async def test_keeper_settles_every_kind_of_claim(market: TestMarket) -> None:
     assert [fact.contributor for fact in facts if isinstance(fact, events.RewardPaid)] == [author.address]
     assert count(metrics, "keeper_transactions_total", call="settle") == 1
     assert (await competition.fetch()).phase is Phase.WON
+
+
+async def test_continuous_project_costs_the_watcher_one_call(market: TestMarket) -> None:
+    await market.owner_market.create_project(make_params())
+    methods = []
+
+    async def note(calls):
+        methods.extend(call.method for call in calls)
+
+    rpc, head = HookedRpc(market.rpc, before=note), await market.tasks.fetch_block_number()
+    watcher = CompetitionWatcher(rpc, market.deployment, market.task_sender(KEEPER).holdout)
+    await watcher.discover(await market.reader.fetch_unfinished_ids(), head)
+    assert [await watcher.poll(head), await watcher.poll(head)] == [{}, {}]
+    assert methods == ["eth_call"]
 
 
 async def test_keeper_closes_a_competition_without_claims_at_its_end(market: TestMarket) -> None:

@@ -9,6 +9,7 @@ from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.telemetry.metrics import Metrics
 
 GAS = GasQuote(30 * 10**9, 60 * 10**9, 1_000_000)
+UNQUOTED_TOKEN = b"\x01" * 20
 
 
 async def test_only_a_low_fee_is_reported_once_even_after_an_outage() -> None:
@@ -22,7 +23,7 @@ async def test_only_a_low_fee_is_reported_once_even_after_an_outage() -> None:
 
     fees = FeeWatch(fetch_quote, metrics)
     for project_id, fee in {1: 3 * 10**16 - 1, 2: 3 * 10**16, 3: 1}.items():
-        fees.note_task(project_id, ZERO_ADDRESS, fee)
+        fees.note_task(project_id, UNQUOTED_TOKEN if project_id == 3 else ZERO_ADDRESS, fee)
     for _ in range(3):
         await fees.check()
-    assert (count(metrics, "fee_warnings_total"), requests) == (1, [1, 1, 2, 3])
+    assert (count(metrics, "fee_warnings_total"), requests) == (1, [1, 1, 3])  # one quote for each token

@@ -44,7 +44,7 @@ class OperatorSettings(BusSettings):
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")
     operator_key_file: Path = setting("web3 v3 keystore of the operator's signing (ECDSA) key")
     operator_key_password: Secret = setting("password of that keystore")
-    poll_seconds: float = setting("interval between polls for the chain head while the service has work", default=2.0)
+    poll_seconds: float = setting("average interval between polls for the chain head during work", default=2.0)
     max_head_seconds: float = setting("time without a new block after which the service is not ready", default=300.0)
     retry_delay_ms: int = setting("delay before the first retry of a failed record", default=1_000)
     log_level: str = setting("minimum log level", default="INFO")

@@ -2,7 +2,7 @@
 
 Hosted RPC providers charge for every request, so the clock has two modes:
 
-    awake   It polls every `poll_seconds`, and announces every new head.
+    awake   It polls about every `poll_seconds`, and announces every new head.
     idle    After AWAKE_SECONDS without work, it polls every IDLE_BLOCKS. If it can check for contract events, it
             announces a head only after an event, on request, or after QUIET_BLOCKS. Code that waits for a block
             therefore rests too. An event that the check misses delays work until then, but loses none.
@@ -25,6 +25,7 @@ from zarathustra.telemetry.log import get_logger
 SEEN_HEADS: Final = 8  # recent heads from which the block time is estimated
 LOWER_LOOKS: Final = 8  # consecutive polls before a lower head is accepted: load-balanced nodes can lag
 LOOKS_WHEN_DUE: Final = 8  # polling is this much faster when a block is due
+SLOWDOWN_UNTIL_DUE: Final = 3  # and this much slower until then
 AWAKE_SECONDS: Final = 300.0
 IDLE_BLOCKS: Final = 5  # by default, a new task waits six blocks for its confirmed seed
 MAX_IDLE_SECONDS: Final = 60.0  # between polls; well below the timeout of the liveness check
@@ -42,7 +43,7 @@ def compute_idle_pause(poll_seconds: float, block_seconds: float) -> float:
 class BlockClock:
     """Tracks the chain head and wakes coroutines that wait for a block. Start `run` as a job of the service.
 
-    It estimates the block time, and polls more often than `poll_seconds` when the next block is due.
+    It estimates the block time, and polls more often than `poll_seconds` when the next block is due, and less before.
     """
 
     def __init__(
@@ -210,5 +211,5 @@ class BlockClock:
         due_from = last + (last - first) / (len(self._seen_at) - 1) - self._poll_seconds / 2
         shortest = self._poll_seconds / LOOKS_WHEN_DUE
         if now_s < due_from:
-            return min(self._poll_seconds, max(shortest, due_from - now_s))
+            return min(SLOWDOWN_UNTIL_DUE * self._poll_seconds, max(shortest, due_from - now_s))
         return shortest if now_s < due_from + self._poll_seconds else self._poll_seconds

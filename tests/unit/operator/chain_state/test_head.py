@@ -117,7 +117,7 @@ async def test_run_until_cleans_up_the_work_before_raising_at_the_deadline_block
         assert ended == [True]
 
 
-def test_regular_blocks_are_detected_quickly_with_few_extra_requests() -> None:
+def test_regular_blocks_are_detected_quickly_without_extra_requests() -> None:
     """Ethereum makes a block every 12 s. Plain polling every 2 s would see it a second late on average."""
     block_s, first, last, asked = 12.0, 20, 40, []
 
@@ -140,14 +140,14 @@ def test_regular_blocks_are_detected_quickly_with_few_extra_requests() -> None:
         return late
 
     assert max(simulate(play())) <= 0.25
-    assert len(asked) <= 2 * (last - first) * block_s / 2.0
+    assert len(asked) <= (last - first) * block_s / 2.0
 
 
 def test_poll_interval_has_a_minimum_when_a_block_is_imminent() -> None:
     """Simulated time does not advance for a tiny pause, so the clock would poll forever."""
     clock = BlockClock(Node(1).fetch_block_number, poll_seconds=2)
     clock._seen_at.extend((0, 10))
-    assert [clock._choose_pause(now_s) for now_s in (12, 18.5, 19 - 1e-10, 19, 21)] == [2, 0.5, 0.25, 0.25, 2]
+    assert [clock._choose_pause(now_s) for now_s in (12, 18.5, 19 - 1e-10, 19, 21)] == [6, 0.5, 0.25, 0.25, 2]
 
 
 def test_polling_is_faster_only_while_a_missed_block_is_due() -> None:
@@ -168,8 +168,8 @@ def test_polling_is_faster_only_while_a_missed_block_is_due() -> None:
     simulate(play())
     when_due = [number / 4 for number in range(9)]  # the two seconds around the expected block
     assert looks[:7] == [0, 2, 4, 6, 8, 10, 12]  # the block interval is not known yet
-    assert looks[7:17] == [14, 16, 18, 20, 22, *(23 + one for one in when_due[:5])]
-    assert looks[17:] == [26, 28, 30, 32, 34, *(35 + one for one in when_due), 39, 41]
+    assert looks[7:13] == [18, *(23 + one for one in when_due[:5])]
+    assert looks[13:] == [30, *(35 + one for one in when_due), 39, 41]
 
 
 async def test_clock_retries_when_the_node_does_not_respond() -> None:

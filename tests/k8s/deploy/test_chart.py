@@ -193,7 +193,7 @@ def test_portal_and_store_receive_traffic_while_not_ready(rendered: dict[str, li
     services = [each for each in rendered["every-service"] if each["kind"] == "Service"]
     asked = {each["metadata"]["name"] for each in services if each["spec"].get("publishNotReadyAddresses")}
     assert asked == {"net-portal", "net-store", "net-gateway"}
-    native = {"traefik.ingress.kubernetes.io/service.nativelb": "true", "traefik.io/service.nativelb": "true"}
+    native = {"traefik.ingress.kubernetes.io/service.nativelb": "true"}
     assert {each["metadata"]["name"] for each in services if each["metadata"].get("annotations") == native} == asked
 
 

@@ -131,7 +131,9 @@ gateway: # with a domain, an Ingress with TLS or an HTTPRoute leads to the publi
   tlsSecret: "" # or the Secret with your own certificate
   ingressClassName: "" # empty: the cluster's default
   parentRefs: [] # for an HTTPRoute instead: [{name: public, namespace: ingress, sectionName: https}]
-  requestTimeout: 10m # of the HTTPRoute, for long polls and large files; empty if the controller has no timeouts
+  # Of the HTTPRoute, for long polls and large files; empty if the controller has no timeouts. Traefik ignores it, and
+  # ends an upload after its entry point's `transport.respondingTimeouts.readTimeout`, which is 60 s by default.
+  requestTimeout: 10m
   annotations: {}
 
 website: # the same for the portal at / and the relayer at /relayer

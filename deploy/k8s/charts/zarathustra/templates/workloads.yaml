@@ -37,9 +37,8 @@ metadata:
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
   {{- $runsOnce := or (eq .service "gateway") (and .spec.disk (not .spec.disk.perReplica)) }}
   {{- if $runsOnce }}
-  annotations: # Traefik ignores publishNotReadyAddresses, unless it connects to the Service instead of the pod
-    traefik.ingress.kubernetes.io/service.nativelb: "true" # for an Ingress
-    traefik.io/service.nativelb: "true" # for an HTTPRoute
+  annotations: # for an Ingress, Traefik ignores publishNotReadyAddresses unless it connects to the Service's address
+    traefik.ingress.kubernetes.io/service.nativelb: "true"
   {{- end }}
 spec:
   {{- if $runsOnce }}

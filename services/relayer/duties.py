@@ -18,6 +18,7 @@ from services.relayer.models import Models
 from services.relayer.policy import Purpose
 from services.relayer.withdrawals import Withdrawals
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.chain.stored import StoredSubmission
 from zarathustra.core import gas_costs
 from zarathustra.core.competition import Phase
 from zarathustra.core.competition.duties import Step
@@ -62,22 +63,31 @@ class Duties:
             self._overdue.discard(snapshot.project_id)
         with suppress(Retry):  # a full disk must not stop a reveal
             self._bonds.reconcile(snapshot)
-        for duty in self._context.list_due(snapshot, has_verdict=await self._has_verdict(snapshot)):
+        submission = await self._fetch_in_verification(snapshot)
+        has_verdict = submission is not None and submission.outcome is not Outcome.NONE
+        for duty in self._context.list_due(snapshot, has_verdict=has_verdict):
             match duty.step:
                 case Step.REVEAL:
                     await self._reveal(snapshot)
                 case Step.SUPPORT:
-                    await self._support(snapshot)
+                    await self._support(snapshot, is_first_task=_is_in_first_task(submission))
                 case Step.SETTLE:
-                    await self._context.send_if_due(snapshot, "settle")
+                    await self._settle(snapshot)
                 case Step.REFUND:
                     await self._context.send_if_due(snapshot, "refund", duty.number)
 
-    async def _has_verdict(self, snapshot: Snapshot) -> bool:
+    async def _fetch_in_verification(self, snapshot: Snapshot) -> StoredSubmission | None:
         if snapshot.phase is not Phase.VERIFICATION:
-            return False
-        submission = await self._chain.market.fetch_stored_submission(snapshot.project_id, snapshot.competition.index)
-        return submission.outcome is not Outcome.NONE
+            return None
+        return await self._chain.market.fetch_stored_submission(snapshot.project_id, snapshot.competition.index)
+
+    async def _settle(self, snapshot: Snapshot) -> None:
+        """Settle a verdict, or schedule that for the end of its dispute period, which has no event."""
+        withheld = await self._chain.market.fetch_withheld(snapshot.project_id, snapshot.competition.index)
+        if snapshot.block < withheld.until:
+            self._context.rounds.current.end_by(withheld.until)
+        else:
+            await self._context.send_if_due(snapshot, "settle")
 
     def _require_model(self, snapshot: Snapshot) -> Model:
         """Return the model of the claim whose turn it is. Raises Retry until its author replaces a lost one."""
@@ -108,13 +118,14 @@ class Duties:
             await self._upload_if_due(snapshot, model, max(MIN_UPLOAD_SECONDS, seconds_left / 4))
         await self._wallet.send(project_id, Purpose.DUTY, holdout, "enterAndReveal", *opening)
 
-    async def _support(self, snapshot: Snapshot) -> None:
+    async def _support(self, snapshot: Snapshot, *, is_first_task: bool) -> None:
         """Keep a revealed claim from failing. Its author may have revealed it first, without uploading the model."""
         self._context.rounds.current.end_by(snapshot.block + min(RESTORE_BLOCKS, snapshot.params.attempt_blocks // 2))
         try:
             await self._upload_if_due(snapshot, self._require_model(snapshot), MAX_UPLOAD_SECONDS)
         finally:
-            if await self._chain.market.fetch_is_extension_due(snapshot.project_id, snapshot.competition.index):
+            place = snapshot.project_id, snapshot.competition.index
+            if not is_first_task and await self._chain.market.fetch_is_extension_due(*place):
                 await self._extend(snapshot)
 
     async def _extend(self, snapshot: Snapshot) -> None:
@@ -152,3 +163,8 @@ class Duties:
             model.commitment,
             snapshot.block + min(RESTORE_BLOCKS, snapshot.params.attempt_blocks),
         )
+
+
+def _is_in_first_task(submission: StoredSubmission | None) -> bool:
+    """Return whether a submission's first task is running. The second is free too, so no extension can be due."""
+    return submission is not None and submission.status is SubmissionStatus.EVALUATING and submission.opening == 1

@@ -14,18 +14,19 @@ from devnet.parts.provider import compute_credits
 from services.relayer.reminders import REORG_BLOCKS
 from services.relayer.rounds import AWAKE_SECONDS, MAX_HEAD_SECONDS, MAX_WAIT_SECONDS
 from tests.kit.free_entry.chain import Chain, Network, open_network
-from tests.kit.free_entry.contest import PROJECT, Contest
+from tests.kit.free_entry.contest import DISPUTE_BLOCKS, PROJECT, Contest
 from tests.kit.free_entry.entrants import Entrants
 from tests.kit.free_entry.scenario import DAY, MINUTE, Scenario
 from tests.kit.free_entry.site import Site
 from tests.kit.simulated_time import simulate
+from zarathustra.chain.events.window import OVERLAP_BLOCKS
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Call
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 
 BLOCK_SECONDS = 12
-DAILY_CREDITS = 1_000_000
+DAILY_CREDITS = 900_000
 REACTION_SECONDS = MINUTE + 2 * BLOCK_SECONDS
 
 
@@ -158,6 +159,27 @@ async def test_idle_relayer_reacts_to_a_release_a_reorg_a_deadline_and_a_failure
     await chain.fund(world.site.address, 2)
     await world.wait(REACTION_SECONDS)
     assert (await contest.fetch()).phase is Phase.VERIFICATION
+
+
+@in_world
+async def test_verdict_is_settled_when_its_dispute_period_ends_and_not_tried_before(world: World) -> None:
+    contest, chain = world.contest, world.chain
+    await world.entrants.submit(0, 1_000)
+    await world.become_idle()
+    await world.release()
+    await world.become_idle()
+    await chain.jump_to((await contest.fetch()).claims_until)
+    await world.become_idle()
+    await contest.act(await contest.fetch())
+    chain.calls.clear()
+    await asyncio.sleep(REACTION_SECONDS)  # the relayer sees the verdict, and no block is mined
+    assert not chain.calls["eth_estimateGas"]
+    await chain.mine(OVERLAP_BLOCKS)  # the check for events would otherwise find the verdict again
+    await asyncio.sleep(REACTION_SECONDS)
+    assert (await contest.fetch()).phase is Phase.VERIFICATION
+    await chain.mine(DISPUTE_BLOCKS)
+    await world.wait(REACTION_SECONDS)
+    assert (await contest.fetch()).phase is Phase.WON
 
 
 @in_world

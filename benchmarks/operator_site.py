@@ -27,6 +27,7 @@ from devnet.parts.provider import Limits, Provider, compute_credits, serve_provi
 from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
 from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.operator.chain_state.head import AWAKE_SECONDS, QUIET_BLOCKS
 from zarathustra.runtime.settings import PREFIX
 from zarathustra.sdk.competitions.host.hosting import release_test_set
@@ -64,7 +65,7 @@ async def measure(directory: Path) -> None:
         ) as devnet,
         serve_provider(devnet.chain.url, FREE_PLAN) as provider,
     ):
-        filling = asyncio.create_task(fill_blocks(devnet))
+        filling = asyncio.create_task(fill_blocks(devnet.rpc))
         async with report_phase("start", devnet, provider):
             specs = [spec for spec in build_specs(devnet) if spec.name != "notifier"]
             for spec in specs:
@@ -87,11 +88,11 @@ def restore_defaults(spec: ProcessSpec, rpc_url: str) -> ProcessSpec:
     return replace(spec, environment=settings)
 
 
-async def fill_blocks(devnet: Devnet) -> None:
+async def fill_blocks(rpc: Rpc) -> None:
     """Put a foreign log into every block. On a public chain, the check for pruned logs always finds one."""
-    *_, account = await devnet.rpc.call("eth_accounts")
+    *_, account = await rpc.call("eth_accounts")
     while True:
-        await devnet.rpc.call("eth_sendTransaction", {"from": account, "data": EMIT_LOG})
+        await rpc.call("eth_sendTransaction", {"from": account, "data": EMIT_LOG})
         await asyncio.sleep(BLOCK_SECONDS / 2)
 
 

@@ -6,6 +6,7 @@ Untrusted records trigger these reads, so the cache keeps a flood of records fro
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final, TypeVar
 
 from zarathustra.chain.port import TaskReader
@@ -60,6 +61,7 @@ class ChainView:
         self._final = BoundedDict[TaskId, _CachedFinalTask](MAX_KNOWN_TASKS)
         self._moves = moves
         self._followed = BoundedDict[TaskId, _FollowedTask](MAX_KNOWN_TASKS)
+        self._logged = BoundedDict[TaskId, None](MAX_KNOWN_TASKS)  # tasks that a log has named since the last reorg
         self._checks = 0  # how often `moves` has reported
         self._listed: frozenset[OperatorId] | None = None
         if moves is not None:
@@ -109,7 +111,7 @@ class ChainView:
 
     async def _read_task(self, task_id: TaskId) -> Task:
         head = self._clock.head
-        if not await self._check_moves(head):
+        if self._moves is None or not await self._read_once_per_block(("moves",), partial(self._check, self._moves)):
             return await fetch_announced_task(self._reader, task_id)
         known = self._followed.get(task_id)
         if known is not None and not _is_outdated(known, head):
@@ -120,12 +122,12 @@ class ChainView:
             self._followed[task_id] = _FollowedTask(task, effective_attempt(task, head))
         return task
 
-    async def _check_moves(self, head: BlockNumber) -> bool:
-        """Evict the tasks that may have changed up to `head`. Return False if that cannot be known."""
-        if self._moves is None or head < 0:
+    async def _check(self, moves: TaskUpdates) -> bool:
+        """Evict the tasks that may have changed up to the head. Return False if that cannot be known."""
+        if self._clock.head < 0:
             return False
         try:
-            await self._moves.fetch_task_changes(head)
+            await moves.fetch_task_changes(self._clock.head)
         except Retry:
             return False
         return True
@@ -133,16 +135,20 @@ class ChainView:
     def _may_follow(self, task: Task, head: BlockNumber) -> bool:
         """Return whether `moves` would notice a reorg that changes the task.
 
-        The node can answer from a block after `head`, which `moves` has not seen. So an open task must be older than
-        that, and a final one must also have been final at an earlier head.
+        A node can respond from a block that `moves` has not seen: one after `head`, or one on an abandoned branch. So
+        an open task's attempt must have started by `head`. A final task needs a log, and an earlier read that agrees.
         """
-        return task.seed_block <= head if task.status is TaskStatus.OPEN else task.task_id in self._final
+        if task.status is TaskStatus.OPEN:
+            return task.attempt_start <= head
+        return task.task_id in self._logged and task.task_id in self._final
 
     def _evict_changed_tasks(self, news: News) -> None:
         self._checks += 1
         if news.tasks is None:
             self._followed.clear()
+            self._logged.clear()
         for task_id in news.tasks or ():
+            self._logged[task_id] = None
             known = self._followed.get(task_id)
             if known is not None and known.task.status is TaskStatus.OPEN:  # only a reorg changes a final task
                 del self._followed[task_id]

@@ -135,10 +135,65 @@ async def test_followed_final_task_is_read_twice_unless_there_is_a_reorg(scene: 
     assert (await view.fetch_task(task_id)).status is TaskStatus.OPEN
 
 
-@pytest.mark.parametrize("change", [{"status": TaskStatus.SETTLED}, {"seed_block": 99}], ids=["settled", "opened"])
+async def test_reopened_task_recovers_from_responses_of_a_node_on_the_old_branch(scene: Scene) -> None:
+    view, task_id = follow(scene), scene.task.task_id
+    await view.fetch_task(task_id)
+    await scene.driver.mine()
+    scene.chain.close_task(task_id)
+    await view.fetch_task(task_id)
+    await scene.driver.reorganise(1, mined=4)
+    for _ in range(2):
+        assert (await view.fetch_task(task_id)).status is TaskStatus.SETTLED
+        await scene.driver.mine()
+    scene.chain.put_task(scene.task)
+    await scene.driver.mine(8)
+    assert await view.fetch_task(task_id) == scene.task
+
+
+async def test_log_of_a_rejection_does_not_confirm_a_settlement_from_an_orphaned_block(scene: Scene) -> None:
+    view, task_id = follow(scene), scene.task.task_id
+    await scene.driver.mine_to(scene.task.seed_block)
+    await view.fetch_task(task_id)
+    await scene.driver.mine()
+    scene.chain.reject_attempt(task_id)
+    rejected = scene.chain.get_task(task_id)
+    scene.chain.put_task(replace(rejected, status=TaskStatus.SETTLED))
+    await view.fetch_task(task_id)
+    scene.chain.put_task(rejected)
+    await scene.driver.mine()
+    assert await view.fetch_task(task_id) == rejected
+
+
+async def test_task_that_changes_during_its_read_is_not_followed(scene: Scene) -> None:
+    moves, has_responded = TaskUpdates(scene.chain, scene.driver.clock), asyncio.Event()
+    view, task_id, fetch = follow(scene, moves), scene.task.task_id, scene.chain.fetch_task
+
+    async def respond_late(task_id: TaskId) -> Task:
+        task = await fetch(task_id)
+        await has_responded.wait()
+        return task
+
+    scene.chain.fetch_task = respond_late
+    await scene.driver.mine_to(scene.task.seed_block)
+    reading = asyncio.create_task(view.fetch_task(task_id))
+    await let_others_run()
+    scene.chain.close_task(task_id)
+    await scene.driver.mine()
+    await moves.fetch_task_changes(scene.chain.head)
+    has_responded.set()
+    assert await reading == scene.task
+    assert (await view.fetch_task(task_id)).status is TaskStatus.SETTLED
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"status": TaskStatus.SETTLED}, {"seed_block": 99, "attempt_start": 99}, {"attempt": 1, "attempt_start": 21}],
+    ids=["settled", "opened", "rejected"],
+)
 async def test_task_from_an_orphaned_block_after_the_head_is_not_followed(scene: Scene, change: Any) -> None:
     """The clock never sees that block, so no reorg is noticed."""
     view, task_id = follow(scene), scene.task.task_id
+    await scene.driver.mine_to(20)
     orphaned = scene.chain.put_task(replace(scene.task, **change))
     assert await view.fetch_task(task_id) == orphaned
     scene.chain.put_task(scene.task)
@@ -156,7 +211,10 @@ async def test_followed_task_is_reread_after_its_attempt_if_the_node_omits_a_log
 
 
 async def test_followed_task_is_read_directly_while_the_node_serves_no_logs(scene: Scene) -> None:
-    async def fail(*_: object) -> set[TaskId]:
+    queries = []
+
+    async def fail(*blocks: object) -> set[TaskId]:
+        queries.append(blocks)
         raise AWAY
 
     view, task_id = follow(scene), scene.task.task_id
@@ -166,6 +224,8 @@ async def test_followed_task_is_read_directly_while_the_node_serves_no_logs(scen
     scene.chain.close_task(task_id)
     await scene.driver.mine()
     assert (await view.fetch_task(task_id)).status is TaskStatus.SETTLED
+    await view.fetch_task((await open_task(scene.chain, MemoryStore(), number=2)).task_id)
+    assert len(queries) == 1  # each could take until its timeout
 
 
 async def test_unknown_task_is_requested_once_per_block(scene: Scene) -> None:

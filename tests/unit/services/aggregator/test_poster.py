@@ -281,6 +281,17 @@ async def test_posting_is_not_looked_up_if_another_account_settled_the_task(
     assert await post(build_poster(sender, driver, settled_by=Address(b"\x77" * 20))) == []
 
 
+async def test_our_rejection_is_reported_although_another_account_settled_the_task_later(
+    sender: FakeSender, driver: ChainDriver
+) -> None:
+    driver.chain.close_task(TASK.task_id)
+    receipt = Receipt(b"\x33" * 32, BlockNumber(OUR_TURN), 1)
+    driver.chain.postings[replace(vote_on(PROPOSAL), approved=False)] = Posting(receipt, Address(sender.operator_id))
+    poster = build_poster(sender, driver, settled_by=Address(b"\x77" * 20))
+    (posted,) = await post(poster, replace(CERTIFICATE, approved=False))
+    assert posted.transaction_hash == receipt.transaction_hash
+
+
 @pytest.mark.parametrize("settled_by", [None, signer_of(US).operator_id], ids=["unknown", "known"])
 async def test_certificate_redelivered_after_a_crash_reports_the_on_chain_result(
     poster: Poster, chain: FakeChain, sender: FakeSender, driver: ChainDriver, settled_by: Address | None

@@ -18,6 +18,7 @@ from zarathustra.chain.calls import (
 )
 from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.events.window import REORG_DEPTH
 from zarathustra.chain.holdout import CLAIMS_PER_CALL, HoldoutReader, require_holdout
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.gathering import BatchingRpc
@@ -78,6 +79,14 @@ class Snapshot:
         return account.hex() if self.competition.slots else client
 
 
+@dataclass(frozen=True)
+class _Settled:
+    """A settled submission, and the block from which it must be read once more, if any."""
+
+    submission: Submission
+    confirm_at: int | None
+
+
 class Competitions:
     """The relayer's view of the chain. A competition is read once per block, however many requests it gets."""
 
@@ -94,7 +103,7 @@ class Competitions:
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
         self._specs = BoundedDict[tuple[Cid, Cid], ProjectSpec](MAX_SPECS)
         self._code_accounts = BoundedDict[tuple[ProjectId, BlockHash, tuple[Address, ...]], set[Address]](MAX_CACHED)
-        self._settled = BoundedDict[tuple[ProjectId, SubmissionIndex, StoredSubmission], Submission](MAX_CACHED)
+        self._settled = BoundedDict[tuple[ProjectId, SubmissionIndex, StoredSubmission], _Settled](MAX_CACHED)
 
     def get_last(self, project_id: ProjectId) -> Snapshot | None:
         """Return a competition as it was last read, or None."""
@@ -203,14 +212,19 @@ class Competitions:
         return (await self.market.fetch_submission(snapshot.project_id, check)).champion_score
 
     async def fetch_ranked(self, snapshot: Snapshot, index: int) -> Submission:
-        """Return a submission for the ranking. Its scores are in logs, which are read again if its storage changes."""
+        """Return a submission for the ranking, with the scores from its logs.
+
+        Those are read again if its storage changes, and once after REORG_DEPTH, as a reorg can change only the scores.
+        """
         key = snapshot.project_id, SubmissionIndex(index)
         stored = await self.market.fetch_stored_submission(*key)
-        if (submission := self._settled.get((*key, stored))) is None:
-            submission = await self.market.fetch_submission(*key)
-            # The second read may have reached a lagging node, or followed a reorg.
-            if submission.status is SubmissionStatus.FINAL and submission.outcome is stored.outcome:
-                self._settled[*key, stored] = submission
+        known = self._settled.get((*key, stored))
+        if known is not None and (known.confirm_at is None or snapshot.block < known.confirm_at):
+            return known.submission
+        submission = await self.market.fetch_submission(*key)
+        if submission.status is SubmissionStatus.FINAL:  # the second read may have reached a lagging node
+            is_confirmed = known is not None and known.submission == submission
+            self._settled[*key, stored] = _Settled(submission, None if is_confirmed else snapshot.block + REORG_DEPTH)
         return submission
 
     async def fetch_withdrawal_nonce(self, snapshot: Snapshot, account: Address) -> int:

@@ -79,6 +79,7 @@ class World:
 
     async def assert_cheap(self, phase: Phase) -> None:
         await self.become_idle()
+        await self.wait(MAX_WAIT_SECONDS)  # the ranking reads a verdict once more when no reorg can change it
         self.chain.calls.clear()
         await self.wait(MAX_WAIT_SECONDS)
         daily = compute_credits(self.chain.calls) * DAY // MAX_WAIT_SECONDS

@@ -3,8 +3,7 @@
     geth       ◀ the Go module proxy     the chain adapters, and the demo, on the code that most of Ethereum runs
     promtool   ◀ Debian                  the alerts, on histories
     the others ◀ conda-forge             the stores on Kubo; the chart on a Kubernetes API server, with Prometheus;
-                                         the rehearsal behind Caddy; the chart under Argo CD and behind Traefik,
-                                         whose CRDs come from Go modules
+                                         the rehearsal behind Caddy; the chart under Argo CD and behind Traefik
 
 `make nightly` runs it first. Each program lands in `.cache/real-parts`, once. One that a variable names already is left
 alone, and one that cannot be had costs only its own tests: they say that they were skipped.
@@ -13,7 +12,6 @@ alone, and one that cannot be had costs only its own tests: they say that they w
 """
 
 import argparse
-import json
 import os
 import re
 import shlex
@@ -28,12 +26,7 @@ from tools.paths import ROOT
 
 FOLDER: Final = ROOT / ".cache" / "real-parts"
 CONDA: Final = ("etcd", "kubernetes-server", "kubo", "prometheus")
-ARGO_CD: Final = "3.4.3"
-CONTROLLERS: Final = (f"argocd-cli={ARGO_CD}", "kubernetes-helm=3.19", "valkey-server", "traefik=3.7")  # Argo CD's Helm
-CRDS: Final = {  # the Go module and folder of each set
-    "argo-cd": (f"github.com/argoproj/argo-cd/v3@v{ARGO_CD}", "manifests/crds"),
-    "gateway-api": ("sigs.k8s.io/gateway-api@v1.5.1", "config/crd/standard"),
-}
+CONTROLLERS: Final = ("argocd-cli=3.4.3", "kubernetes-helm=3.19", "valkey-server", "traefik=3.7")  # Argo CD's Helm
 GETH_VARIABLE: Final = "DEVNET_GETH"
 GETH: Final = "github.com/ethereum/go-ethereum/cmd/geth"
 
@@ -121,15 +114,8 @@ def install_web_programs(folder: Path) -> Path:
 
 
 def install_controllers(folder: Path) -> Path:
-    """Install Argo CD and Traefik, and return a folder with their programs in `bin` and their CRDs in `crds`."""
-    prefix = _install_conda(folder / "controllers", CONTROLLERS, "argocd").parent
-    for name, (module, path) in CRDS.items():
-        if not (target := prefix / "crds" / name).exists():
-            source = Path(json.loads(run("go", "mod", "download", "-json", module, directory=folder))["Dir"])
-            target.parent.mkdir(exist_ok=True)
-            target.unlink(missing_ok=True)  # a broken link, after Go's cache was cleaned
-            target.symlink_to(source / path)
-    return prefix
+    """Install Argo CD and Traefik from conda-forge, and return their folder."""
+    return _install_conda(folder / "controllers", CONTROLLERS, "argocd")
 
 
 def install_python(version: str, folder: Path = FOLDER) -> Path:
@@ -159,8 +145,8 @@ PARTS: Final[Mapping[str, Callable[[Path], Path]]] = {
 }
 
 
-def run(program: str, *arguments: str, directory: Path = ROOT, environment: Mapping[str, str] | None = None) -> str:
-    """Run an installer and return its output. Raises NoPartError, with the output's end, if it is missing or fails."""
+def run(program: str, *arguments: str, directory: Path = ROOT, environment: Mapping[str, str] | None = None) -> None:
+    """Run an installer. Raises NoPartError, with the end of its output, if it is missing or fails."""
     if (found := shutil.which(program)) is None:
         raise NoPartError(f"{program} is not installed")
     command: Sequence[str] = (found, *arguments)
@@ -169,7 +155,6 @@ def run(program: str, *arguments: str, directory: Path = ROOT, environment: Mapp
     )
     if done.returncode:
         raise NoPartError(f"{program} failed: {(done.stderr or done.stdout).strip()[-500:]}")
-    return done.stdout
 
 
 if __name__ == "__main__":

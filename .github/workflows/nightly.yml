@@ -70,4 +70,5 @@ jobs:
           TESTS: ${{ matrix.part == 'kubernetes' && 'tests/k8s' || 'tests/e2e/deploy' }}
         run: |
           eval "$(.venv/bin/python -m tools.real_parts)"
-          sudo --preserve-env=KUBERNETES_PROGRAMS,WEB_PROGRAMS .venv/bin/python -m pytest -q -m slow "$TESTS"
+          sudo --preserve-env=KUBERNETES_PROGRAMS,KUBERNETES_CONTROLLERS,WEB_PROGRAMS \
+            .venv/bin/python -m pytest -q -m slow "$TESTS"

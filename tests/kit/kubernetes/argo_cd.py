@@ -14,7 +14,7 @@ import pytest
 
 from tests.kit.containers.terminal import run
 from tests.kit.kubernetes.control_plane import wait_until
-from tests.kit.kubernetes.idle_cluster import NAMESPACE, RELEASE, IdleCluster, find_controllers
+from tests.kit.kubernetes.idle_cluster import NAMESPACE, RELEASE, IdleCluster, build_crd, find_controllers
 from tests.kit.waiting import until
 
 VERSION: Final = "argoproj.io/v1alpha1"
@@ -101,9 +101,7 @@ def _describe(status: Any) -> str:
 async def run_argo_cd(cluster: IdleCluster, preset: str) -> AsyncIterator[ArgoCd]:
     """Run Argo CD with its default settings, and without its API server and web interface."""
     folder = find_controllers()
-    await cluster.install_crds(
-        *(folder / "crds" / "argo-cd" / f"{name}-crd.yaml" for name in ("application", "appproject"))
-    )
+    await cluster.define_kinds(*(build_crd("argoproj.io", kind, "v1alpha1") for kind in ("Application", "AppProject")))
     project = {"sourceRepos": ["*"], "destinations": [{"server": "*", "namespace": NAMESPACE}]}
     await cluster.apply(
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "argocd"}},
@@ -114,7 +112,7 @@ async def run_argo_cd(cluster: IdleCluster, preset: str) -> AsyncIterator[ArgoCd
     (scratch := cluster.directory / "argocd").mkdir()
     (repository := cluster.directory / "repository").mkdir()
     environment = {
-        "PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}",
+        "PATH": f"{folder}{os.pathsep}{os.environ['PATH']}",
         "ARGOCD_FAKE_IN_CLUSTER": "true",  # use KUBECONFIG for the cluster that Argo CD runs in
         "ARGOCD_GPG_ENABLED": "false",
         "REDIS_SERVER": f"127.0.0.1:{REDIS}",
@@ -122,10 +120,10 @@ async def run_argo_cd(cluster: IdleCluster, preset: str) -> AsyncIterator[ArgoCd
     }
 
     def start(name: str, *options: str) -> AbstractAsyncContextManager[None]:
-        return cluster.run_program(name, folder / "bin" / "argocd", *options, ARGOCD_BINARY_NAME=name, **environment)
+        return cluster.run_program(name, folder / "argocd", *options, ARGOCD_BINARY_NAME=name, **environment)
 
     async with (
-        cluster.run_program("valkey", folder / "bin" / "valkey-server", "--bind", "127.0.0.1", "--save", ""),
+        cluster.run_program("valkey", folder / "valkey-server", "--bind", "127.0.0.1", "--save", ""),
         start("argocd-repo-server", "--address=127.0.0.1", "--metrics-address=127.0.0.1"),
     ):
         await until(lambda: "listening" in (cluster.directory / "argocd-repo-server.log").read_text())

@@ -47,10 +47,34 @@ FOUNDED: Final[dict[Literal["Secret", "ConfigMap"], tuple[str, ...]]] = {  # the
 
 
 def find_controllers() -> Path:
-    """Return the folder with Argo CD, Traefik and their CRDs. Skips the test if it is not set."""
+    """Return the folder with Argo CD and Traefik. Skips the test if it is not set."""
     if (folder := os.environ.get(CONTROLLERS)) is None:
         pytest.skip(f"no Argo CD and Traefik: {CONTROLLERS} names no folder with them (tests/README.md)")
     return Path(folder)
+
+
+def build_crd(group: str, kind: str, *versions: str, scope: str = "Namespaced", has_status: bool = False) -> object:
+    """Build a CustomResourceDefinition without a schema, so its objects get no validation and no defaults."""
+    plural = kind.lower().replace("policy", "policie").replace("class", "classe") + "s"
+    version = {
+        "served": True,
+        "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}},
+        "subresources": {"status": {}} if has_status else {},
+    }
+    spec = {
+        "group": group,
+        "scope": scope,
+        "names": {"kind": kind, "plural": plural},
+        "versions": [{**version, "name": name, "storage": name == versions[0]} for name in versions],
+    }
+    approval = {"api-approved.kubernetes.io": "unapproved, for tests"}  # required below k8s.io
+    metadata = {"name": f"{plural}.{group}", "annotations": approval}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": metadata,
+        "spec": spec,
+    }
 
 
 def get_component(pod: Any) -> str:
@@ -78,9 +102,9 @@ class IdleCluster:
         listed = {"apiVersion": "v1", "kind": "List", "items": objects}
         await self.kubectl("apply", "--server-side", "--filename=-", stdin=json.dumps(listed))
 
-    async def install_crds(self, *files: Path) -> None:
+    async def define_kinds(self, *definitions: object) -> None:
         """Create CustomResourceDefinitions, and wait until the API server serves them."""
-        await self.kubectl("create", *(f"--filename={file}" for file in files))
+        await self.apply(*definitions)
         await self.wait_for("condition=Established", "crd")
 
     async def wait_for(self, condition: str, resources: str) -> None:

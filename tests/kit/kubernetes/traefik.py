@@ -4,16 +4,18 @@ import base64
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Final
 
 import trustme
 
-from tests.kit.kubernetes.idle_cluster import NAMESPACE, IdleCluster, find_controllers
+from tests.kit.kubernetes.idle_cluster import NAMESPACE, IdleCluster, build_crd, find_controllers
 
 GATEWAY_DOMAIN, WEBSITE_DOMAIN = "gateway.example.internal", "ml.example.internal"
 PORT: Final = 443  # in the cluster's own network namespace
 INGRESS: Final = {"tlsSecret": "certificate", "ingressClassName": "traefik"}  # values of `gateway` or `website`
 HTTP_ROUTE: Final = {"parentRefs": [{"name": "public", "namespace": "ingress", "sectionName": "https"}]}
+WATCHED_KINDS: Final = ("Gateway", "HTTPRoute", "GRPCRoute", "TLSRoute", "ReferenceGrant", "BackendTLSPolicy")
 OPTIONS: Final = (
     "--global.checkNewVersion=false",
     "--global.sendAnonymousUsage=false",
@@ -29,7 +31,10 @@ OPTIONS: Final = (
 async def run_traefik(cluster: IdleCluster, *, route: dict[str, object]) -> AsyncIterator[ssl.SSLContext]:
     """Run Traefik, and yield a client's TLS context. Only the kind of `route` can lead to the trusted certificate."""
     folder, authority = find_controllers(), trustme.CA()
-    await cluster.install_crds(*(folder / "crds" / "gateway-api").glob("*.yaml"))
+    define = partial(build_crd, "gateway.networking.k8s.io", has_status=True)
+    await cluster.define_kinds(
+        define("GatewayClass", "v1", scope="Cluster"), *(define(kind, "v1", "v1beta1") for kind in WATCHED_KINDS)
+    )
     if route is HTTP_ROUTE:
         await cluster.apply(*_build_gateway(), _build_secret(authority, "ingress"))
     else:
@@ -37,7 +42,7 @@ async def run_traefik(cluster: IdleCluster, *, route: dict[str, object]) -> Asyn
         ingress_class["spec"] = {"controller": "traefik.io/ingress-controller"}
         await cluster.apply(ingress_class, _build_secret(authority, NAMESPACE))
     trust = ssl.create_default_context(cadata=authority.cert_pem.bytes().decode())
-    async with cluster.run_program("traefik", folder / "bin" / "traefik", *OPTIONS):
+    async with cluster.run_program("traefik", folder / "traefik", *OPTIONS):
         yield trust
 
 
@@ -46,7 +51,7 @@ def _build_gateway() -> list[object]:
         "name": "https",
         "port": PORT,
         "protocol": "HTTPS",
-        "tls": {"certificateRefs": [{"name": "certificate"}]},
+        "tls": {"mode": "Terminate", "certificateRefs": [{"group": "", "kind": "Secret", "name": "certificate"}]},
         "allowedRoutes": {"namespaces": {"from": "All"}},
     }
     version = {"apiVersion": "gateway.networking.k8s.io/v1"}

@@ -1,12 +1,11 @@
 """Tests for installing the external programs without which some tests are skipped."""
 
-import shutil
 from pathlib import Path
 
 import pytest
 
 from devnet.parts.geth import VERSION
-from tools.real_parts import CRDS, PARTS, find_built_geth, install_controllers, install_parts, main
+from tools.real_parts import PARTS, find_built_geth, install_parts, main
 
 
 def write_program(path: Path, script: str) -> None:
@@ -39,23 +38,6 @@ def test_previously_installed_programs_are_reused(tmp_path: Path, monkeypatch: p
         "KUBERNETES_PROGRAMS": str(tmp_path / "conda/bin"),
         "WEB_PROGRAMS": str(tmp_path / "web/bin"),
     }
-
-
-def test_crds_are_downloaded_again_only_after_gos_cache_was_cleaned(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("PATH", str(tmp_path))
-    (tmp_path / "controllers/bin").mkdir(parents=True)
-    (tmp_path / "controllers/bin/argocd").touch()
-    for cache in (tmp_path / "first", tmp_path / "second"):
-        for _, path in CRDS.values():
-            (cache / path).mkdir(parents=True)
-        write_program(tmp_path / "go", f"""echo '{{"Dir": "{cache}"}}'""")
-        install_controllers(tmp_path)
-        (tmp_path / "go").unlink()
-        crds = install_controllers(tmp_path) / "crds"
-        assert {one.resolve() for one in crds.iterdir()} == {cache / path for _, path in CRDS.values()}
-        shutil.rmtree(cache)
 
 
 @pytest.mark.parametrize("script", ["echo Version: 1.16.0-stable", f"echo Version: {VERSION}0-stable", "exit 1"])

@@ -35,6 +35,7 @@ from zarathustra.chain.events.logs import Log, LogFilter, fetch_logs_between
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Call
 from zarathustra.chain.reader import CACHE_DEPTH
+from zarathustra.core.errors import Retry
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.types import BlockNumber
 from zarathustra.runtime.http import serve_http
@@ -67,12 +68,15 @@ class Bench:
         first, cpu = BlockNumber((await fetch_head(self.devnet.rpc)).number + 1), self._measure_cpu()
         self.calls.clear()
         started, memory = time.monotonic(), Counter[str]()
+        settled: Sequence[Log] = ()
         async with asyncio.timeout(2 * ATTEMPT_BLOCKS * BLOCK_SECONDS), asyncio.TaskGroup() as group:
             if restarts_broker:
                 group.create_task(self._restart_broker(self._count_votes() + count // 4))
             await self._open_tasks(count)
-            while len(settled := await self._fetch_logs("TaskSubmitted", first)) < count:
+            while len(settled) < count:
                 await asyncio.sleep(BLOCK_SECONDS / 4)
+                with suppress(Retry):  # anvil can take longer than a request's timeout to mine a full block
+                    settled = await self._fetch_logs("TaskSubmitted", first)
                 memory |= {name: measure_memory(pid) for name, pid in self._list_pids().items()}
         seconds = time.monotonic() - started
         print(f"\n{count} tasks in {seconds:.0f} s: {count / seconds:.2f} a second, at load {os.getloadavg()[0]:.1f}")

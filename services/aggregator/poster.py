@@ -51,7 +51,7 @@ class PosterPorts:
     signer: EnvelopeSigner
     domain: Domain  # AttestationCenter's
     get_time_ms: GetTimeMs
-    read_task: ReadTask  # shares its cache with the vote count; a stale task only costs a failed simulation
+    read_task: ReadTask  # from the cache of the vote count
     get_poster: Callable[[TaskId], Address | None]  # the account that settled a task, if that is known already
 
 

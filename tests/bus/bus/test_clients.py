@@ -13,7 +13,7 @@ from tests.kit.bus.records import read
 from tests.kit.waiting import until, within
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import create_topics, fetch_broker_count
-from zarathustra.bus.kafka.member import KafkaConsumer
+from zarathustra.bus.kafka.member import KafkaConsumer, KafkaProducer
 from zarathustra.bus.kafka.reading import iter_topic
 from zarathustra.bus.records import Record
 from zarathustra.bus.topics import Profile, group_topics
@@ -44,6 +44,17 @@ async def test_closed_clients_leave_no_open_connections(kafka_bootstrap: str) ->
         await read(consumer, 1)
     assert [one.record.key async for one in iter_topic(access, group_topics(group).retry)] == [b"k"]
     await until(lambda: not is_connected())
+
+
+async def test_burst_of_concurrent_sends_to_one_partition_arrives_in_order(kafka_bootstrap: str) -> None:
+    """aiokafka times out early when many sends wait for one partition, although the broker is healthy."""
+    access, group = BusAccess(kafka_bootstrap), unique_name("group")
+    topic, values = group_topics(group).retry, [b"%d" % number for number in range(400)]
+    await create_topics(access, profile=Profile.TEST, groups=[group])
+    async with KafkaProducer(access, client_id="test", send_timeout_s=120) as producer:
+        await producer.send([Record(topic, b"k", values[0])])  # fetches the topic's metadata
+        await asyncio.gather(*(producer.send([Record(topic, b"k", value)]) for value in values[1:]))
+    assert [one.record.value async for one in iter_topic(access, topic)] == values
 
 
 async def test_joining_a_group_takes_one_rebalance(kafka_bootstrap: str) -> None:

@@ -1,6 +1,7 @@
 """The Kafka producer and consumer. `connection` describes the errors that they raise."""
 
 import asyncio
+from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from types import TracebackType
@@ -51,6 +52,7 @@ class KafkaProducer:
         self._send_timeout_s = send_timeout_s
         self._fence = fence
         self._transacting = asyncio.Lock()
+        self._queueing = defaultdict[Partition, asyncio.Lock](asyncio.Lock)
         self._producer: Any = None
 
     async def __aenter__(self) -> Self:
@@ -89,9 +91,21 @@ class KafkaProducer:
         """Queue the records for sending, and return the futures of their acknowledgements."""
         counts = {topic: len(await self._producer.partitions_for(topic)) for topic in {item.topic for item in records}}
         return [
-            await self._producer.send_batch(batch, partition.topic, partition=partition.number)
+            await self._enqueue_batch(partition, batch)
             for partition, batch in pack_records(records, counts, self._producer.create_batch)
         ]
+
+    async def _enqueue_batch(self, partition: Partition, batch: Any) -> asyncio.Future[Any]:
+        """Queue a batch, with one waiter per partition at a time.
+
+        aiokafka wakes all waiters for each batch, and subtracts their whole wait from their timeout every time. In a
+        burst, they would time out on a healthy broker.
+        """
+        async with self._queueing[partition]:
+            acknowledged: asyncio.Future[Any] = await self._producer.send_batch(
+                batch, partition.topic, partition=partition.number
+            )
+        return acknowledged
 
 
 class KafkaConsumer:

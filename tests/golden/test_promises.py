@@ -1,15 +1,23 @@
 """Backward compatibility tests: programs written for an earlier release must keep working."""
 
+import re
+
 import pytest
 
-from tests.kit.paths import GOLDEN
+from tests.kit.paths import GOLDEN, ROOT
 from tools.pages.settings import SERVICES
 from tools.promises import Promises, load_promises, read_promises
-from zarathustra.chain.deployments.releases import NEWEST, RELEASES
+
+SNAPSHOTS = sorted(path.stem for path in (GOLDEN / "promises").glob("*.json"))
+
+
+def test_every_release_in_the_changelog_has_a_snapshot() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    assert sorted(re.findall(r"^## (\d+\.\d+\.\d+)", changelog, re.MULTILINE)) == SNAPSHOTS
 
 
 @pytest.mark.filterwarnings("ignore:zarathustra.* is deprecated:DeprecationWarning")  # it imports every old path
-@pytest.mark.parametrize("version", [release.name for release in RELEASES if release is not NEWEST])
+@pytest.mark.parametrize("version", SNAPSHOTS)
 def test_public_api_of_earlier_releases_stays_compatible(version: str) -> None:
     """A failure lists names that were removed or gained a required argument. Restore them beside the new ones."""
     earlier = load_promises(GOLDEN / "promises" / f"{version}.json")

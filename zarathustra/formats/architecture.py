@@ -1,4 +1,4 @@
-"""Parser for `architecture/1`, which describes a neural network as a flat list of typed ops.
+"""Parser for `architecture/1` and `architecture/4`, which describe a neural network as a flat list of typed ops.
 
     {"format": "architecture/1",
      "inputs":  [{"id": "x", "shape": [1], "dtype": "float32"}],
@@ -17,11 +17,15 @@ It may also name its inference engine. `float32` is bit-exact on every machine, 
 with higher limits, which not all operators serve. The others are legacy engines: `exact` and `exact-large` are
 bit-exact too, while `cpu` (the default) and `cuda` use PyTorch and need operators with similar CPUs or GPUs.
 
+`architecture/4` is a converted torch module. Its weights file has the names of the module's state dict, and its base
+says where each weight goes in the graph. See `module_state` and `parameters`.
+
 Shapes, costs and limits are checked with closed-form formulas in pure Python, before any tensor is allocated.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from math import prod
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -38,6 +42,7 @@ from zarathustra.formats.engines import (
     find_engine,
 )
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.formats.module_state import BUFFER, BatchType, StateTensor, parse_batch_types, parse_state
 from zarathustra.formats.nodes import (
     BATCH_ELEMENTS,
     MAX_INPUTS,
@@ -54,12 +59,14 @@ from zarathustra.formats.nodes import (
     validate_used,
 )
 from zarathustra.formats.ops.costs import Shape, TensorSpec, get_integer
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.ops.prices import ScorePrice
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
 
 __all__ = [
     "ARCHITECTURE_3",
+    "ARCHITECTURE_4",
     "BATCH_ELEMENTS",
     "CPU",
     "CUDA",
@@ -71,8 +78,11 @@ __all__ = [
     "LARGE",
     "MAX_BATCH",
     "MAX_INPUTS",
+    "MAX_MODULE_NODES",
     "MAX_NODES",
     "MAX_OUTPUTS",
+    "MODULE_KEYS",
+    "MODULE_OPERATIONS",
     "OPEN_FORMAT",
     "OPEN_FORMATS",
     "REQUIRED_KEYS",
@@ -87,8 +97,12 @@ __all__ = [
 FORMAT = "architecture/1"
 OPEN_FORMAT = "architecture/2"  # see `open_architecture`
 ARCHITECTURE_3 = "architecture/3"  # the same, with more ops
+ARCHITECTURE_4 = "architecture/4"
 OPEN_FORMATS = (OPEN_FORMAT, ARCHITECTURE_3)
 REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
+MODULE_KEYS = (*REQUIRED_KEYS, "engine", "base", "weights", "fixed", "takes", "returns")
+MODULE_OPERATIONS = {name: op for name, op in OPEN_OPERATIONS.items() if name != "Trees" and not op.is_indexed}
+MAX_MODULE_NODES = 2048
 LEAST_BATCH_ELEMENTS = 2**19  # minimum for bit-exact engines; larger models get bigger batches to reuse their weights
 MAX_BATCH = 4096  # samples; larger batches are no faster
 
@@ -115,6 +129,11 @@ class Architecture:
     batch_work: int
     has_lazy_logits: bool  # the final logits are computed a few positions at a time, as the loss needs them
     output_bounds: tuple[float, ...] = ()  # in an open-architecture project, outputs are clipped to ± these
+    # Only an `architecture/4` has these four. Its graph computes in float32, whatever the module takes and returns.
+    weights: tuple[StateTensor, ...] = ()
+    fixed: tuple[StateTensor, ...] = ()  # the module's other tensors, which contributors cannot change
+    takes: tuple[BatchType, ...] = ()
+    returns: tuple[BatchType, ...] = ()
 
     @property
     def engine_spec(self) -> EngineSpec:
@@ -147,8 +166,23 @@ class Architecture:
         return tuple(shapes[name] for name in self.outputs)
 
     @property
+    def returned_shapes(self) -> tuple[Shape, ...]:
+        """The per-sample shapes that the owner's module returns. A squeezed output has the shape ()."""
+        return tuple(one.shape for one in self.returns) or self.output_shapes
+
+    @property
+    def taken_shapes(self) -> tuple[Shape, ...]:
+        """The per-sample shapes that the owner's module takes. One number for each sample has the shape ()."""
+        return tuple(one.shape for one in self.takes or self.inputs)
+
+    @property
     def tensors(self) -> dict[str, TensorSpec]:
-        """The tensors expected in a weights file, keyed by `<node id>.<tensor>`, in node order."""
+        """The tensors expected in a weights file, in order, keyed by `<node id>.<tensor>` or the module's names."""
+        if self.weights:
+            return {
+                one.name: TensorSpec(one.name.rpartition(".")[2], one.stored_shape, is_buffer=one.role == BUFFER)
+                for one in self.weights
+            }
         return _index_tensor_specs(node for node in self.nodes if node.id not in self.frozen)
 
     @property
@@ -162,10 +196,12 @@ class Architecture:
 
 
 def parse_architecture(raw: bytes) -> Architecture:
-    """Parse and validate an `architecture/1` file. Raises Invalid with the reason if it is rejected."""
+    """Parse and validate a fixed architecture. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES)
     if document.get("format") in OPEN_FORMATS:
         raise Invalid(Reason.BAD_FORMAT, "this needs a fixed architecture, but the project has an open architecture")
+    if document.get("format") == ARCHITECTURE_4:
+        return _parse_module(document)
     if document.get("format") != FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "format is not architecture/1")
     validate_keys(document, "architecture", required=REQUIRED_KEYS, optional=("base", "engine"))
@@ -180,6 +216,33 @@ def parse_architecture(raw: bytes) -> Architecture:
     has_lazy_logits = engine.has_lazy_logits and ends_in_logits
     return replace(
         build_architecture(inputs, nodes, outputs, engine=engine.name, has_lazy_logits=has_lazy_logits), frozen=frozen
+    )
+
+
+def _parse_module(document: dict[str, object]) -> Architecture:
+    """Parse an `architecture/4`."""
+    validate_keys(document, "architecture", required=MODULE_KEYS)
+    engine, inputs = _parse_engine(document["engine"]), parse_inputs(document["inputs"])
+    if engine.is_legacy or any(item.is_integer for item in inputs):
+        raise Invalid(Reason.BAD_ARGUMENT, f"{ARCHITECTURE_4} needs a float32 engine and float32 inputs")
+    _parse_base_fields(document["base"], "cid")
+    nodes = parse_nodes(document["nodes"], inputs, GraphRules(engine.name, MODULE_OPERATIONS, MAX_MODULE_NODES))
+    outputs = parse_node_ids(document["outputs"], "outputs", nodes, high=MAX_OUTPUTS)
+    validate_used(nodes, outputs)  # a module may ignore an input
+    graph = build_architecture(inputs, nodes, outputs, engine=engine.name)
+    weights, fixed = parse_state(document["weights"], document["fixed"])
+    count = enforce_limit("parameters", sum(one.size for one in weights + fixed), engine.price.max_parameters)
+    # Loading a model concatenates its weights, and copies them into the nodes' tensors.
+    copies = count + sum(prod(spec.shape) for spec in graph.tensors.values())
+    resident = copies + sum(node.resident for node in nodes)
+    enforce_limit("weights, counted for each copy", resident, engine.price.max_resident_elements)
+    return replace(
+        graph,
+        frozen=frozenset(node.id for node in nodes),
+        weights=weights,
+        fixed=fixed,
+        takes=parse_batch_types(document["takes"], "takes", graph.taken_shapes),
+        returns=parse_batch_types(document["returns"], "returns", graph.output_shapes),
     )
 
 
@@ -218,11 +281,16 @@ def _parse_engine(value: object) -> EngineSpec:
 
 def _parse_base(value: object, nodes: tuple[Node, ...]) -> frozenset[str]:
     """Parse an architecture's `base` entry and return the ids of the frozen nodes."""
+    fields = _parse_base_fields(value, "cid", "nodes")
+    return frozenset(parse_node_ids(fields["nodes"], "the base's nodes", nodes, high=MAX_NODES))
+
+
+def _parse_base_fields(value: object, *keys: str) -> dict[str, object]:
     fields = expect_object(value, "base")
-    validate_keys(fields, "base", required=("cid", "nodes"))
+    validate_keys(fields, "base", required=keys)
     if not isinstance(fields["cid"], str):
         raise Invalid(Reason.BAD_ARGUMENT, "the base's cid is not a string")
-    return frozenset(parse_node_ids(fields["nodes"], "the base's nodes", nodes, high=MAX_NODES))
+    return fields
 
 
 def _index_tensor_specs(nodes: Iterable[Node]) -> dict[str, TensorSpec]:

@@ -23,7 +23,6 @@ from zarathustra.formats import parameters
 from zarathustra.formats.architecture import Architecture, build_architecture
 from zarathustra.formats.nodes import MAX_OUTPUTS, GraphRules, Node, parse_node_ids, parse_nodes, validate_used
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
-from zarathustra.formats.ops.contents import validate_tensors
 from zarathustra.formats.ops.costs import TensorSpec, get_integer
 from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.formats.parameters import Tensors
@@ -154,10 +153,7 @@ def _read_tensors(graph: Architecture, raw: bytes) -> Tensors:
     for name, spec in specs.items():
         if spec.dtype not in INTEGER_DTYPES:
             tensors[name] = parameters.convert_floats(name, tensors[name], spec, max_magnitude=np.inf)
-    shapes = {item.id: item.shape for item in graph.inputs} | {node.id: node.cost.shape for node in graph.nodes}
-    for node in graph.nodes:
-        own = {spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors}
-        validate_tensors(node.op, node.arguments, [shapes[source] for source in node.sources], own)
+    parameters.validate_structure(graph, tensors)
     return tensors
 
 

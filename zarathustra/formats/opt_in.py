@@ -6,7 +6,7 @@ These features are opt-in because operators on older software versions do not su
 from contextlib import suppress
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import FLOAT32, OPEN_FORMATS
+from zarathustra.formats.architecture import ARCHITECTURE_4, FLOAT32, OPEN_FORMATS
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
@@ -28,9 +28,11 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
             names.append(FLOAT32)
         if document.get("format") in OPEN_FORMATS:
             names += OPEN_FORMATS[: OPEN_FORMATS.index(document["format"]) + 1]
+        if document.get("format") == ARCHITECTURE_4:
+            names.append(ARCHITECTURE_4)
     return names
 
 
 def list_open_formats(architecture: bytes) -> list[str]:
-    """Return the formats that a network must list for an architecture, oldest first. A fixed one needs none."""
+    """Return the open formats that a network must list for an architecture, oldest first. A fixed one needs none."""
     return [name for name in list_opt_ins(architecture, b"") if name in OPEN_FORMATS]

@@ -2,6 +2,9 @@
 
 Tensors may be F32, F16 or BF16, and are converted losslessly to float32. All values must be finite and within ±1000. A
 base model uses the same format for its frozen tensors.
+
+In `architecture/4`, weights have the names of the owner's module and may have any finite value. The base has every
+node's tensors, each as constants or as I32 positions in the concatenated weights, and the module's fixed state.
 """
 
 from collections.abc import Mapping
@@ -16,13 +19,17 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
+from zarathustra.formats.module_state import FIXED_PREFIX
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
+from zarathustra.formats.ops.contents import validate_tensors
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_tensors
 
 MAX_MAGNITUDE = 1e3  # larger weights are only useful if they cancel, which loses precision
 # numpy has no bfloat16: its bits are read as integers.
 DTYPES: Dtypes = {"F32": np.dtype("<f4"), "F16": np.dtype("<f2"), "BF16": np.dtype("<u2")}
+POSITIONS: Dtypes = {"I32": np.dtype("<i4")}  # they count from 1, and 0 stands for the number 0
+FIXED_DTYPES: Dtypes = {"F32": DTYPES["F32"], "F64": np.dtype("<f8"), "I64": np.dtype("<i8"), "BOOL": np.dtype(bool)}
 HALVES = np.arange(2**16, dtype=np.uint16).view(np.float16).astype(np.float32)  # every float16, by its bits
 
 Tensors = dict[str, NDArray[Any]]  # float32, except for the integer tensors of a model file
@@ -51,7 +58,7 @@ def compute_parameters_limit(architecture: AnyArchitecture) -> int:
         return architecture.max_bytes
     if architecture.engine_spec.is_legacy or not architecture.engine_spec.is_large:
         return STANDARD_MODEL_BYTES
-    base = compute_max_bytes(architecture.base_tensors, limit=MAX_PARAMETERS_BYTES) if architecture.frozen else 0
+    base = _measure_base(architecture, MAX_PARAMETERS_BYTES) if architecture.frozen else 0
     return MAX_PARAMETERS_BYTES - base // 2
 
 
@@ -62,7 +69,12 @@ def compute_max_base_bytes(architecture: AnyArchitecture) -> int:
     """
     if isinstance(architecture, OpenArchitecture):
         return MAX_DATA_BYTES
-    return max(MAX_DATA_BYTES, compute_max_bytes(architecture.base_tensors, limit=architecture.price.max_base_bytes))
+    return max(MAX_DATA_BYTES, _measure_base(architecture, architecture.price.max_base_bytes))
+
+
+def _measure_base(architecture: Architecture, limit: int) -> int:
+    fixed_bytes = FIXED_DTYPES["F64"].itemsize * sum(one.size for one in architecture.fixed)
+    return min(limit, compute_max_bytes(architecture.base_tensors, limit=limit) + fixed_bytes)
 
 
 def parse_model(architecture: Architecture, base: bytes, parameters: bytes) -> Tensors:
@@ -70,7 +82,19 @@ def parse_model(architecture: Architecture, base: bytes, parameters: bytes) -> T
 
     Raises Invalid if a file is too large or does not match the architecture. The base model is checked first.
     """
-    return parse_base(architecture, base) | parse_trained(architecture, parameters)
+    frozen, trained = parse_base(architecture, base), parse_trained(architecture, parameters)
+    if not architecture.weights:
+        return frozen | trained
+    flat = np.concatenate([np.zeros(1, np.float32), *(trained[one.name].ravel() for one in architecture.weights)])
+    return {
+        name: flat[frozen[name]] if holds_positions(frozen[name], spec) else frozen[name]
+        for name, spec in architecture.base_tensors.items()
+    }
+
+
+def holds_positions(stored: NDArray[Any], spec: TensorSpec) -> bool:
+    """Return whether a tensor in the base of an `architecture/4` refers to weights, instead of holding constants."""
+    return spec.dtype == "F32" and stored.dtype.kind == "i"
 
 
 def parse_trained(architecture: Architecture, raw: bytes) -> Tensors:
@@ -79,7 +103,8 @@ def parse_trained(architecture: Architecture, raw: bytes) -> Tensors:
     Raises Invalid if the file exceeds the engine's size limit, does not match the architecture, or has values that are
     not finite or out of range.
     """
-    return parse_parameters(raw, architecture.tensors, limit=compute_parameters_limit(architecture))
+    limit, max_magnitude = compute_parameters_limit(architecture), np.inf if architecture.weights else MAX_MAGNITUDE
+    return parse_parameters(raw, architecture.tensors, limit=limit, max_magnitude=max_magnitude)
 
 
 def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
@@ -93,12 +118,57 @@ def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
     if len(raw) > limit:
         raise Invalid(Reason.OVERSIZE, "base is too large", length=len(raw), limit=limit)
     try:
+        if architecture.weights:
+            return _parse_module_base(architecture, raw)
         return parse_parameters(raw, architecture.base_tensors, limit=limit)
     except Invalid as error:
         raise Invalid(Reason.BAD_DATA, f"base: {error.message}", **error.details) from error
 
 
-def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec], *, limit: int = STANDARD_MODEL_BYTES) -> Tensors:
+def _parse_module_base(architecture: Architecture, raw: bytes) -> Tensors:
+    """Parse the base of an `architecture/4`. With a valid base, all valid weights make a valid model."""
+    specs = architecture.base_tensors
+    shapes = {name: spec.shape for name, spec in specs.items()}
+    shapes |= {FIXED_PREFIX + one.name: one.stored_shape for one in architecture.fixed}
+    tensors = read_tensors(raw, shapes, lambda name: _get_base_dtypes(specs.get(name)))
+    ends = np.cumsum([0, *(one.size for one in architecture.weights)])
+    is_variance = np.array([True, *(spec.name == "running_var" for spec in architecture.tensors.values())])
+    for name, spec in specs.items():
+        stored = tensors[name]
+        if stored.dtype.kind == "f":
+            convert_floats(name, stored, spec, max_magnitude=np.inf)
+        elif holds_positions(stored, spec) and not 0 <= stored.min() <= stored.max() <= ends[-1]:
+            raise Invalid(Reason.OUT_OF_RANGE, "a position is outside of the weights", name=name)
+        elif spec.name == "running_var" and not is_variance[ends.searchsorted(stored)].all():
+            raise Invalid(Reason.OUT_OF_RANGE, "a variance refers to a weight that may be negative", name=name)
+    validate_structure(architecture, tensors)
+    return tensors
+
+
+def _get_base_dtypes(spec: TensorSpec | None) -> Dtypes:
+    if spec is None:
+        return FIXED_DTYPES
+    if spec.dtype in POSITIONS:
+        return POSITIONS
+    constants = {"F32": DTYPES["F32"]}
+    return constants if spec.name == "key" else {**constants, **POSITIONS}  # a Lookup's keys must stay sorted
+
+
+def validate_structure(graph: Architecture, tensors: Tensors) -> None:
+    """Raise Invalid(BAD_GRAPH) if the trees, indices or keys of a node are malformed."""
+    shapes = {item.id: item.shape for item in graph.inputs} | {node.id: node.cost.shape for node in graph.nodes}
+    for node in graph.nodes:
+        own = {spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors}
+        validate_tensors(node.op, node.arguments, [shapes[source] for source in node.sources], own)
+
+
+def parse_parameters(
+    raw: bytes,
+    expected: Mapping[str, TensorSpec],
+    *,
+    limit: int = STANDARD_MODEL_BYTES,
+    max_magnitude: float = MAX_MAGNITUDE,
+) -> Tensors:
     """Parse a weights file into float32 tensors. Those stored as float32 are read-only views of `raw`.
 
     Raises Invalid unless the names and shapes match `expected` exactly and all values are finite and in range.
@@ -106,7 +176,10 @@ def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec], *, limit: i
     if len(raw) > limit:
         raise Invalid(Reason.OVERSIZE, "parameters are too large", length=len(raw), limit=limit)
     stored = read_tensors(raw, {name: spec.shape for name, spec in expected.items()}, DTYPES)
-    return {name: convert_floats(name, values, expected[name]) for name, values in stored.items()}
+    return {
+        name: convert_floats(name, values, expected[name], max_magnitude=max_magnitude)
+        for name, values in stored.items()
+    }
 
 
 def convert_floats(

@@ -5,6 +5,7 @@ On chain, a score is an integer in millionths and higher is always better, so lo
 
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from math import floor, log10
 from typing import Final
 
@@ -23,12 +24,13 @@ from zarathustra.formats.preprocessing import (
     find_preprocessing,
 )
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator  # noqa: TID251
+from zarathustra.formats.score_scale import MAX_SCALE, find_score_scale
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000
 SIGNIFICANT_DIGITS: Final = 4
 WORK_PER_SECOND: Final = 40_000_000_000  # of the CPU core that prices assume
-MAX_SCALE: Final = 1e30  # an owner can publish any scale, and a huge one would overflow
+MAX_DIGITS: Final = 15  # that a float holds
 
 IN_BITS: Final = ("bits per byte", "negative cross-entropy of the text, in bits per byte")
 TARGET_POWERS: Final = {name: metric.unit_power for name, metric in METRICS.items() if metric.unit_power}
@@ -39,13 +41,13 @@ class Measure:
     """A project's metric.
 
     `words` is a description of the on-chain score. `best` is the highest possible score in millionths, or None if the
-    owner's Python code computes the score.
+    owner's Python code returns a score without a known limit.
 
     An evaluation consists of rounds of `samples` samples each. The samples are generated, or come from the public data
     set whose CID is `data_cid` and whose row count is `rows`. `test_rows` is the size of the hidden test set, if the
     project has one.
 
-    `name` is the familiar name of the metric, such as RMSE. The metric's value is score / 1,000,000 × `factor`.
+    `name` is the familiar name of the metric, such as RMSE. Its value is `offset` + score / 1,000,000 × `factor`.
     """
 
     kind: str
@@ -60,6 +62,7 @@ class Measure:
     test_rows: int | None = None
     is_plain_gain: bool = False  # every improvement counts, without a margin for luck
     is_predictions: bool = False  # entries are files of predictions, and the training rows have dummy targets
+    offset: float = 0.0
 
     @property
     def entry(self) -> EntryTraits:
@@ -79,11 +82,16 @@ class Measure:
 
     def to_value(self, score: int) -> float:
         """Convert an on-chain score to the metric's usual value."""
-        return self.factor * score / ONE + 0.0  # adding zero turns -0.0 into 0.0
+        return self.factor * score / ONE + self.offset
+
+    def format_value(self, score: int) -> str:
+        """Format an on-chain score as the metric's usual value, without its name."""
+        value = self.to_value(score)
+        return format_number(value, digits=count_digits(value, self.offset))
 
     def format_score(self, score: int) -> str:
         """Format an on-chain score with the metric's name, such as "accuracy 0.7903" or "RMSE 23,412"."""
-        return f"{self.name} {format_number(self.to_value(score))}"
+        return f"{self.name} {self.format_value(score)}"
 
     def format_rounded(self, score: int, step: int) -> str:
         """Format a score that was rounded to `step` millionths, with the metric's name, such as "RMSE 23,400"."""
@@ -123,9 +131,22 @@ def convert_gain(gain: int, factor: float) -> float:
     return rounded if abs(rounded - value) < tolerance else value
 
 
-def format_number(value: float, step: float = 0.0) -> str:
-    """Format a number with four or more significant digits and no exponent, but no digits finer than its `step`."""
-    decimals = SIGNIFICANT_DIGITS - 1 - floor(log10(abs(value))) if value else 0
+def count_digits(value: float, best: float) -> int:
+    """Return how many significant digits show a value's distance from the `best` one, as in -76.40213 and -76.4."""
+    shared = floor(log10(abs(value / (value - best)))) if value not in (0, best) else 0
+    return min(SIGNIFICANT_DIGITS + max(shared - 1, 0), MAX_DIGITS)
+
+
+def needs_exponent(value: float) -> bool:
+    """Return whether a number would have too many zeros to read without an exponent."""
+    return value != 0 and not 1 / ONE <= abs(value) < 10**MAX_DIGITS
+
+
+def format_number(value: float, step: float = 0.0, *, digits: int = SIGNIFICANT_DIGITS) -> str:
+    """Format a number with four or more significant digits, but no digits finer than its `step`."""
+    if needs_exponent(value) and not step:
+        return f"{Decimal(value):.{digits - 1}e}"
+    decimals = digits - 1 - floor(log10(abs(value))) if value else 0
     if step:
         decimals = min(max(decimals, 0), -floor(log10(abs(step))))
         value = round(value, decimals) + 0.0
@@ -138,12 +159,19 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
     With the project's preprocessing file and architecture, errors are given in the target's own unit.
     """
     if is_python(raw):
-        code = parse_python_evaluator(raw, EXACT)
-        words = "computed by the owner's Python code: see the evaluator"
-        return Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
+        return _describe_code(raw)
     return build_measure(
         _parse_for_any_engine(raw), find_preprocessing(preprocessing), _find_output_scale(architecture)
     )
+
+
+def _describe_code(raw: bytes) -> Measure:
+    code = parse_python_evaluator(raw, EXACT)
+    words = "computed by the owner's Python code: see the evaluator"
+    measure = Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
+    if own := find_score_scale(raw):
+        return replace(measure, best=0, name=own.name, factor=-1 / own.scale, offset=own.best)
+    return measure if code.loss_range is None else replace(measure, best=0, name="loss", factor=-1.0)
 
 
 def build_measure(evaluator: Evaluator, preprocessing: Preprocessing | None, output_scale: float) -> Measure:

@@ -19,6 +19,9 @@ links because release 0.1.0 rejects unknown keys.
 With `"countsBest": true`, an account's best public score counts by default, and otherwise its latest entries do.
 `"releasedBy": "https://…"` is the relayer that has the test set from the start, and releases it.
 
+A project in `architecture/4` may link `"model.py"`, the source of the owner's module, and `"sample.safetensors"`, some
+training data. With `"rawOutputs": true`, a model for a Python evaluator is converted with its final sigmoid or softmax.
+
 An owner can replace the file at any time, but not the terms in it: see `merge_metadata`.
 """
 
@@ -52,6 +55,10 @@ LEADERBOARD: Final = "leaderboard"
 RELEASE_KEY: Final = "releaseKey"
 COUNTS_BEST: Final = "countsBest"
 RELEASED_BY: Final = "releasedBy"
+RAW_OUTPUTS: Final = "rawOutputs"
+MODEL_SOURCE: Final = "model.py"
+SAMPLE: Final = "sample.safetensors"
+LINKED_FILES: Final = {MODEL_SOURCE: 64 << 10, SAMPLE: 32 << 20}  # size limits, by the name of the link and the file
 IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
 WEB_SCHEMES: Final = ("https", "http")
@@ -96,6 +103,13 @@ class Metadata:
     release_key: bytes | None = None
     counts_best: bool = False
     released_by: str = ""
+    has_raw_outputs: bool = False
+
+    @property
+    def linked_files(self) -> dict[str, Cid]:
+        """The CIDs of the model's source and the training sample, by file name."""
+        names = {name: (self.links or {}).get(name, "").removeprefix(IPFS) for name in LINKED_FILES}
+        return {name: Cid(cid) for name, cid in names.items() if CID.fullmatch(cid)}
 
     @property
     def preprocessing_cid(self) -> Cid | None:
@@ -131,6 +145,7 @@ def parse_metadata(raw: bytes) -> Metadata:
         release_key=_find_release_key(document.get(RELEASE_KEY)),
         counts_best=document.get(COUNTS_BEST) is True,
         released_by=_find_url(document.get(RELEASED_BY)),
+        has_raw_outputs=document.get(RAW_OUTPUTS) is True,
     )
 
 
@@ -139,8 +154,10 @@ def merge_metadata(published: Metadata, latest: Metadata) -> Metadata:
 
     Only the title, description, tags, links and upload service can change. People enter under the rest, such as the
     licence and the score to beat, so it stays as published. A link to the preprocessing can be added but not replaced.
+    The model's source and the sample cannot even be added, because contributors run code that they have read earlier.
     """
-    links = dict(latest.links or {})
+    links = {name: url for name, url in (latest.links or {}).items() if name not in latest.linked_files}
+    links |= {name: IPFS + cid for name, cid in published.linked_files.items()}
     if published.preprocessing_cid is not None:
         links[PREPROCESSING_LINK] = IPFS + published.preprocessing_cid
     return replace(
@@ -167,6 +184,7 @@ def restore_terms(published: Metadata, latest: bytes) -> bytes:
         RELEASE_KEY: merged.release_key and f"0x{merged.release_key.hex()}",
         COUNTS_BEST: merged.counts_best or None,
         RELEASED_BY: merged.released_by or None,
+        RAW_OUTPUTS: merged.has_raw_outputs or None,
     }
     return _set_entries(latest, terms)
 
@@ -202,6 +220,11 @@ def declare_counting(raw: bytes) -> bytes:
     if parse_metadata(raw).leaderboard is None or COUNTS_BEST in json.loads(raw):
         return raw
     return _set_entries(raw, {COUNTS_BEST: True})
+
+
+def declare_raw_outputs(raw: bytes) -> bytes:
+    """Return a new project's metadata with the rule that its Python evaluator gets exactly what a model returns."""
+    return _set_entries(raw, {RAW_OUTPUTS: True})
 
 
 def set_released_by(raw: bytes, url: str) -> bytes:

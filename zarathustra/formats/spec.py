@@ -10,6 +10,7 @@ from zarathustra.core.types import Cid
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
 from zarathustra.formats.evaluators.holdout import Holdout, find_holdout  # noqa: TID251
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import Measure, build_measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.open_architecture import (
@@ -20,6 +21,7 @@ from zarathustra.formats.open_architecture import (
 )
 from zarathustra.formats.preprocessing import PredictionFiles, Preprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_python_evaluator  # noqa: TID251
+from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import load_evaluator
 
 SpecFile: TypeAlias = Literal["architecture", "evaluator", "preprocessing", "metadata"]
@@ -72,6 +74,14 @@ class ProjectSpec:
         """Whether each entry brings its own graph, which for a prediction file is a lookup table."""
         return is_open_architecture(self.get_file("architecture"))
 
+    @cached_property
+    def has_own_module(self) -> bool:
+        """Whether the architecture is an owner's torch module, whose entries are state dicts (`architecture/4`)."""
+        with suppress(Invalid):
+            document = parse_object(self.get_file("architecture"), max_bytes=MAX_ARCHITECTURE_BYTES)
+            return document.get("format") == "architecture/4"
+        return False
+
     @property
     def has_python_evaluator(self) -> bool:
         return is_python(self.get_file("evaluator"))
@@ -90,6 +100,13 @@ class ProjectSpec:
     def attachments(self) -> dict[str, Cid]:
         """The CIDs of the further files that the preprocessing names, by file name."""
         return list_attachments(self._valid_preprocessing) if self._valid_preprocessing else {}
+
+    @property
+    def linked_files(self) -> dict[str, Cid]:
+        """The CIDs of the source and the training sample of an owner's module, by file name."""
+        with suppress(Invalid):
+            return self.metadata.linked_files if self.has_own_module else {}
+        return {}
 
     @property
     def architecture(self) -> AnyArchitecture:

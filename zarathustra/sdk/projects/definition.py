@@ -38,7 +38,7 @@ class Artefacts(_SpecCache):
     base: bytes = b""
     preprocessing: bytes = b""
     leaderboard: bytes = b""
-    attachments: Mapping[str, bytes] = field(default_factory=dict, hash=False)  # named by the preprocessing file
+    attachments: Mapping[str, bytes] = field(default_factory=dict, hash=False)  # named by the preprocessing or metadata
 
     @classmethod
     def from_spec(cls, spec: ProjectSpec, parameters: bytes, **others: Any) -> Self:

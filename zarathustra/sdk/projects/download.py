@@ -1,13 +1,16 @@
 """Downloads the artefacts of a published project."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 from typing import get_args
 
+from zarathustra.core.errors import Invalid
 from zarathustra.core.project import Project
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import LINKED_FILES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles
 from zarathustra.sdk.network.client import Reader
@@ -46,9 +49,18 @@ async def fetch_artefacts(reader: Reader, project_id: ProjectId, *, attachments:
         spec,
         base=await fetch_referenced_file(reader, spec.get_file("architecture")),
         data=await fetch_referenced_file(reader, spec.get_file("evaluator")),
-        attachments={name: await fetch(cid) for name, cid in spec.attachments.items()} if attachments else {},
+        attachments=await _fetch_attachments(reader, spec) if attachments else {},
         parameters=await fetch(await reader.market.fetch_champion_cid(project_id)),
     )
+
+
+async def _fetch_attachments(reader: Reader, spec: ProjectSpec) -> dict[str, bytes]:
+    fetch = reader.artefacts.fetch
+    files = {name: await fetch(cid, max_bytes=MAX_PARAMETERS_BYTES) for name, cid in spec.attachments.items()}
+    for name, cid in spec.linked_files.items():
+        with suppress(Invalid):  # the project works without a file that is too large or was taken down
+            files[name] = await fetch(cid, max_bytes=LINKED_FILES[name])
+    return files
 
 
 async def fetch_files(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Mapping[str, bytes]:

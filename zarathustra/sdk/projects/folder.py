@@ -21,8 +21,8 @@ from zarathustra.files.user_files import (
 )
 from zarathustra.files.weights import fit_parameters
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import IPFS, LINKED_FILES, link_preprocessing, set_link
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
-from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.formats.spec import ProjectSpec
@@ -62,13 +62,18 @@ def load_artefacts(folder: Path) -> Artefacts:
     parameters, inputs = read_project_model(folder / INITIAL, spec), folder / LEADERBOARD
     if preprocessing := spec.get_file("preprocessing"):
         metadata = link_preprocessing(metadata, compute_cid(preprocessing))
+    attachments = {name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in spec.attachments}
+    for name, limit in LINKED_FILES.items():
+        if spec.has_own_module and (folder / name).exists() and (content := read_file(folder / name, max_bytes=limit)):
+            attachments[name] = content
+            metadata = set_link(metadata, name, IPFS + compute_cid(content))
     return Artefacts.from_spec(
         spec.extend(metadata=metadata),
         parameters,
         data=data,
         base=base,
         leaderboard=read_file(inputs, max_bytes=MAX_PARAMETERS_BYTES) if inputs.exists() else b"",
-        attachments={name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in spec.attachments},
+        attachments=attachments,
     )
 
 

@@ -1,17 +1,56 @@
-"""The chain's block time, measured from the timestamps in its headers."""
+"""The chain's block time, measured from the timestamps in its headers, and the periods that follow it."""
 
 from itertools import pairwise
+from math import ceil
 from statistics import median_low
 from typing import Final
 
 from zarathustra.chain.calls import build_header_call, fetch_head
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import BlockNumber
+from zarathustra.system.loop_clock import get_time
 
 ETHEREUM_BLOCK_SECONDS: Final = 12.0  # for estimates when there is no chain to ask
 SPANS: Final = 8
 SPAN_BLOCKS: Final = 32
 MIN_SPAN_SECONDS: Final = 8  # timestamps are whole seconds, so a shorter span cannot show a block time below one
+REMEASURE_SECONDS: Final = 3_600.0  # a private chain's administrator can change its block time
+
+
+class EthereumBlocks(int):
+    """A default period in blocks of twelve seconds. Unlike a number that a user chose, it follows the block time."""
+
+
+class BlockTime:
+    """A cached measurement of the block time, for a service's retention periods."""
+
+    def __init__(self, rpc: Rpc) -> None:
+        self._rpc = rpc
+        self._seconds = ETHEREUM_BLOCK_SECONDS
+        self._expires_at = float("-inf")
+
+    async def scale(self, blocks: int) -> int:
+        """Return how many of this chain's blocks last as long as `blocks` on Ethereum. Raises Retry."""
+        if get_time() >= self._expires_at:
+            self._seconds = await fetch_block_seconds(self._rpc)
+            self._expires_at = get_time() + REMEASURE_SECONDS
+        # Rounding ignores missed slots. The cap keeps a stalling chain from shortening a period, which deletes files.
+        return ceil(blocks * ETHEREUM_BLOCK_SECONDS / min(max(1, round(self._seconds)), ETHEREUM_BLOCK_SECONDS))
+
+
+async def fetch_period(rpc: Rpc, blocks: int) -> int:
+    """Return a project's period in this chain's blocks. Only a default, which is `EthereumBlocks`, is converted."""
+    return await BlockTime(rpc).scale(blocks) if isinstance(blocks, EthereumBlocks) else blocks
+
+
+async def describe_block(rpc: Rpc, block: int) -> str:
+    """Format a block's number, with its expected time if it is still to come."""
+    head = await fetch_head(rpc)
+    if block <= head.number:
+        return str(block)
+    expected = head.timestamp_s + int((block - head.number) * await fetch_block_seconds(rpc))
+    return f"{block} (about {format_date(expected - expected % 60)})"
 
 
 async def fetch_block_seconds(rpc: Rpc) -> float:

@@ -8,6 +8,7 @@ from typing import Any, Final, cast
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
+from zarathustra.chain.block_time import BlockTime
 from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.deposits import fetch_min_fee
 from zarathustra.chain.events.history import ChainHistory
@@ -97,6 +98,11 @@ class MarketReader:
         self._history = ChainHistory(rpc, deployment)
         self._gates = GateReader(rpc, deployment)
         self._holdout = HoldoutReader(rpc, deployment)
+        self._block_time = BlockTime(rpc)
+
+    async def scale_blocks(self, blocks: int) -> int:
+        """Return how many of this chain's blocks last as long as `blocks` on Ethereum."""
+        return await self._block_time.scale(blocks)
 
     async def fetch_project_ids(self) -> list[ProjectId]:
         """Return the ids of all projects in all markets, oldest first."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from zarathustra.chain.block_time import describe_block, fetch_block_seconds
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.cli.context import (
@@ -27,7 +28,7 @@ from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.formatting.amounts import format_score
-from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ProjectId
@@ -109,7 +110,8 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     elif found.competition:
         _show_competition(found, found.competition, measure, claims, luck)
     else:
-        _echo_project(found, _describe_continuous(found, measure))
+        periods = read(network, lambda reader: _describe_periods(reader, found))
+        _echo_project(found, _describe_continuous(found, measure) | periods)
         click.echo()
         names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
         echo_table(names, [_describe_submission(one) for one in found.submissions])
@@ -242,14 +244,21 @@ def _describe_continuous(found: Listing, measure: "Measure") -> dict[str, str]:
     }
 
 
-def _describe_rules(found: Listing) -> dict[str, object]:
-    params, gate = found.project.params, found.gate
-    return {
-        "gain needed": format_score(params.min_gain),
-        "rounds": params.rounds,
-        "open until block": found.project.open_until,
-        **({"gate": f"{format_address(gate.gate)}, until block {gate.until}"} if gate else {}),
+async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
+    params, block_seconds = found.project.params, await fetch_block_seconds(reader.rpc)
+    rows = {
+        "open until block": await describe_block(reader.rpc, found.project.open_until),
+        "time to reveal": format_blocks(params.reveal_blocks, block_seconds),
+        "dispute period": format_blocks(params.dispute_blocks, block_seconds),
     }
+    if gate := found.gate:
+        rows["gate"] = f"{format_address(gate.gate)}, until block {await describe_block(reader.rpc, gate.until)}"
+    return rows
+
+
+def _describe_rules(found: Listing) -> dict[str, object]:
+    params = found.project.params
+    return {"gain needed": format_score(params.min_gain), "rounds": params.rounds}
 
 
 async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:

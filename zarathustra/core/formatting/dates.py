@@ -17,3 +17,10 @@ def format_duration(seconds: int) -> str:
     """Format a period in the largest unit that divides it, such as "7 days" or "90 seconds"."""
     name, length = next((name, length) for name, length in UNITS if seconds % length == 0)
     return f"{seconds // length:,} {name}{'' if seconds == length else 's'}"
+
+
+def format_blocks(blocks: int, block_seconds: float) -> str:
+    """Format a number of blocks with the time that they take, such as "7,200 blocks (about 8 hours)"."""
+    seconds = max(1, blocks * block_seconds)
+    unit = next((length for _, length in UNITS if seconds >= 3 * length), 1)  # so rounding errs by at most a sixth
+    return f"{blocks:,} block{'' if blocks == 1 else 's'} (about {format_duration(round(seconds / unit) * unit)})"

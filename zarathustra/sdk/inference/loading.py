@@ -6,6 +6,7 @@ from os import PathLike
 from pathlib import Path
 from typing import cast
 
+from zarathustra.chain.block_time import describe_block
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid, Retry
@@ -102,8 +103,9 @@ async def _fetch_description(reader: Reader, project_id: ProjectId, index: Submi
     if index == BASELINE_INDEX:
         return f"the baseline of project {project_id}; no submission has beaten it"
     reward = await reader.market.fetch_withheld(project_id, index)
+    until = await describe_block(reader.rpc, reward.until)
     caveats = {
-        RewardStatus.WITHHELD: f"; its reward is withheld, and can be disputed until block {reward.until}",
+        RewardStatus.WITHHELD: f"; its reward is withheld, and can be disputed until block {until}",
         RewardStatus.DISPUTED: "; its result is disputed, and may be overturned",
     }
     return f"submission {index}, the champion of project {project_id}{caveats.get(reward.status, '')}"

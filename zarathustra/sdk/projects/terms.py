@@ -157,9 +157,9 @@ def validate_reward_rate(terms: Terms) -> None:
 
 
 def set_terms(text: bytes, **values: int | str) -> bytes:
-    """Change values in a `terms.toml` that `project init` wrote, and keep its comments."""
+    """Change values in a `terms.toml` that `project init` wrote, and keep its comments. A key may be commented out."""
     for name, value in values.items():
-        text = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), text)
+        text = re.sub(rf'(?m)^(?:# )?{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), text)
     return text
 
 

@@ -170,6 +170,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.legacy.exact_engine.rounding.refuse_leak": "zarathustra.legacy.exact_engine.rounding.validate_no_leak",
     "zarathustra.formats.ops.functions.measure_rectifier": "zarathustra.formats.ops.functions.measure_relu",
     "zarathustra.formats.ops.layers.measure_root_norm": "zarathustra.formats.ops.layers.measure_rms_norm",
+    "zarathustra.formats.python_evaluator.SOLVERS": "zarathustra.formats.python_imports.SOLVERS",
     "zarathustra.formats.report.name_bound": "zarathustra.formats.report.get_bound_label",
     "zarathustra.legacy.upload_service.pinning.NoSource": "zarathustra.store.writer.NoSource",
     "zarathustra.operator.chain_state.task_updates.ChainMovesReader": (

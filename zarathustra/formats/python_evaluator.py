@@ -16,6 +16,9 @@ set, the model's inputs and outputs are rounded to multiples of it.
 `DATA = "bafk…"` names a data set. The function is then `evaluate(model, rng, data)`, where `data` maps names to the
 file's arrays. `versions` shows how a file declares `evaluator/3` to get a constant significance level.
 
+With `architecture/4`, an evaluator is *extended*, so that code written for the owner's torch module runs unchanged. It
+may import more (see `python_imports`), pass booleans and empty batches, and write to the model's outputs.
+
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """
 
@@ -27,7 +30,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats import versions
-from zarathustra.formats.architecture import CPU, EXACT
+from zarathustra.formats.architecture import CPU, EXACT, Architecture
 from zarathustra.formats.engines import get_engine_or_cpu
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES, MAX_SAMPLES, MIN_DEALT_SAMPLES, MIN_SAMPLES
@@ -35,13 +38,18 @@ from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import AnyArchitecture
+from zarathustra.formats.python_imports import (
+    ALLOWED_IMPORTS,
+    EXACT_IMPORTS,
+    EXTENDED_IMPORTS,
+    is_scipy,
+    iter_imports,
+    remove_unreachable_blocks,
+    validate_imports,
+)
 from zarathustra.formats.work import Effort, validate_budget, validate_public_rows
 
 SYNTAX = (3, 11)  # the oldest Python that operators use; newer syntax would only run on some of them
-ALLOWED_IMPORTS = frozenset({"math", "numpy", "zarathustra.scoring.metrics"})
-# SciPy's results differ between machines in the last bits. Setting GRID keeps that out of the score.
-SOLVERS = frozenset(f"scipy.{name}" for name in ("integrate", "interpolate", "linalg", "optimize", "signal", "special"))
-EXACT_IMPORTS = ALLOWED_IMPORTS | {"zarathustra.exact.elementwise"} | SOLVERS
 MAX_CALLS = 64  # model calls per run of a round if CALLS is not set; the cost estimate assumes this many
 MOST_CALLS = 100_000  # the maximum value of CALLS
 CONSTANTS = frozenset({"SAMPLES", "LOSS_RANGE", "DATA", "CALLS", "DIFFERENCE_RANGE", "GRID"})
@@ -61,6 +69,7 @@ class PythonEvaluator:
     calls: int = 0
     difference_range: float = 0.0
     has_solvers: bool = False
+    is_extended: bool = False
 
     @property
     def max_samples_per_round(self) -> int:
@@ -78,7 +87,7 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
 
     Raises Invalid with the reason for which operators would reject it.
     """
-    evaluator = parse_python_evaluator(raw, architecture.engine)
+    evaluator = parse_project_evaluator(architecture, raw)
     if evaluator.has_data:
         validate_public_rows(architecture)
     calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
@@ -88,7 +97,13 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
     return evaluator
 
 
-def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
+def parse_project_evaluator(architecture: AnyArchitecture, raw: bytes) -> PythonEvaluator:
+    """Parse and check a Python evaluator by the rules of its project's architecture. Raises Invalid."""
+    is_extended = isinstance(architecture, Architecture) and bool(architecture.weights)
+    return parse_python_evaluator(raw, architecture.engine, is_extended=is_extended)
+
+
+def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool = False) -> PythonEvaluator:
     """Parse and check a Python evaluator for an architecture with this engine.
 
     Raises Invalid(OVERSIZE) or Invalid(BAD_EVALUATOR).
@@ -96,12 +111,11 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
     if len(raw) > MAX_EVALUATOR_BYTES:
         raise Invalid(Reason.OVERSIZE, "evaluator is too long", length=len(raw), limit=MAX_EVALUATOR_BYTES)
     tree, is_bit_exact = _parse(raw), get_engine_or_cpu(engine).is_bit_exact
-    imports = dict(_iter_imports(tree))
+    imports = dict(iter_imports(remove_unreachable_blocks(tree) if is_extended else tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
-    for name, line in imports.items():
-        if name not in (EXACT_IMPORTS if is_bit_exact else ALLOWED_IMPORTS):
-            raise _invalid("the evaluator may not import this module", module=name[:64], line=line)
-    constants = dict(_iter_constants(tree, CONSTANTS))
+    basic_imports = EXACT_IMPORTS if is_bit_exact else ALLOWED_IMPORTS
+    validate_imports(imports, EXTENDED_IMPORTS if is_extended else basic_imports)
+    constants = dict(_iter_constants(tree, list_extended_constants(raw) if is_extended else CONSTANTS))
     if constants.get("DATA") != find_named_cid(raw):
         raise _invalid('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
@@ -117,8 +131,14 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
         has_data=has_data,
         calls=_parse_count("CALLS", constants["CALLS"], 1, MOST_CALLS) if "CALLS" in constants else 0,
         difference_range=_parse_range("DIFFERENCE_RANGE", constants, loss_range or 0.0) or 0.0,
-        has_solvers=not SOLVERS.isdisjoint(imports),
+        has_solvers=any(map(is_scipy, imports)),
+        is_extended=is_extended,
     )
+
+
+def list_extended_constants(raw: bytes) -> frozenset[str]:
+    """Return the names that are settings in an extended evaluator. Scientific code often has its own GRID or DATA."""
+    return CONSTANTS - ({"GRID"} if find_named_cid(raw) else {"GRID", "DATA"})
 
 
 def _parse(raw: bytes) -> ast.Module:
@@ -128,17 +148,6 @@ def _parse(raw: bytes) -> ast.Module:
         raise _invalid("the evaluator is not Python 3.11", error=error.msg, line=error.lineno) from error
     except (ValueError, RecursionError, MemoryError) as error:  # not UTF-8, a null byte, or nested too deep
         raise _invalid("the evaluator cannot be parsed", error=type(error).__name__) from error
-
-
-def _iter_imports(tree: ast.Module) -> Iterator[tuple[str, int]]:
-    """Yield the module and line of each import. The allowlist is for reproducibility; the sandbox gives security."""
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Import):
-            yield from ((alias.name, node.lineno) for alias in node.names)
-        elif isinstance(node, ast.ImportFrom) and node.module == "scipy":
-            yield from ((f"scipy.{alias.name}", node.lineno) for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            yield "." * node.level + (node.module or ""), node.lineno
 
 
 def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:

@@ -73,7 +73,7 @@ async def test_valid_evaluator_returns_losses_and_the_score_under_noise(owner_co
         (write("return bytearray(300 << 20)"), Reason.MEMORY, "line 3: MemoryError: "),
         (write("return model(1j)"), Reason.EVALUATOR_ERROR, "line 3: TypeError: the model takes numbers"),
         (write("while True: model([1.0])"), Reason.TOO_EXPENSIVE, "line 3: ModelRefusedError: over the work limit"),
-        (write("return np.random.default_rng().random()"), Reason.EVALUATOR_ERROR, "line 3: PermissionError: "),
+        (write("return os.getrandom(1)[0]", imports="os"), Reason.EVALUATOR_ERROR, "line 3: PermissionError: "),
         (write("os._exit(0)", imports="os"), Reason.CRASH, ""),
         (write("[os.write(n, b'\\xff' * 99) for n in range(3, 9)]", imports="os"), Reason.CRASH, ""),
         (write(ANSWER_AND_STAY, imports="os, time"), Reason.CRASH, ""),

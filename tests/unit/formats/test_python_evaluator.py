@@ -190,3 +190,35 @@ def test_importing_solvers_requires_an_exact_engine(line: bytes) -> None:
 def test_scipy_module_missing_from_the_sandbox_is_rejected() -> None:
     with pytest.raises(Invalid, match="may not import"):
         parse_python_evaluator(b"from scipy import io\n" + FUNCTION, EXACT)
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        b"from __future__ import annotations\nfrom dataclasses import dataclass",
+        b"from numpy.polynomial import chebyshev",
+        b"import scipy",
+        b"from scipy import stats, fft\nfrom scipy.sparse.linalg import spsolve",
+        b"if __name__ == '__main__':\n import torch",
+        b"GRID = 64\nDATA = [1, 2]",
+    ],
+)
+def test_only_an_extended_evaluator_may_have_ordinary_imports_and_names(lines: bytes) -> None:
+    source = lines + b"\n" + FUNCTION
+    assert parse_python_evaluator(source, EXACT, is_extended=True).has_solvers == (b"scipy" in lines)
+    with pytest.raises(Invalid, match="bad_evaluator"):
+        prepare_python(parse_architecture(SQUARE), source, b"", 16)
+
+
+@pytest.mark.parametrize(
+    ("lines", "remedy"),
+    [
+        (b"import random", "argument `rng`"),
+        (b"from torch.nn import functional", "compute with NumPy"),
+        (b"from scipy import io", "copy the code"),
+        (b"if __name__ == '__main__': pass\nelse: import time", "clock"),
+    ],
+)
+def test_refused_import_has_a_remedy(lines: bytes, remedy: str) -> None:
+    with pytest.raises(Invalid, match=remedy):
+        parse_python_evaluator(lines + b"\n" + FUNCTION, EXACT, is_extended=True)

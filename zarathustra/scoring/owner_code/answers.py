@@ -9,9 +9,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
+from zarathustra.formats.module_state import BatchType
 from zarathustra.scoring.metrics import Outputs
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, Kind
+
+MAX_INTEGER = 2.0**62
 
 Compute = Callable[[Samples, bool], Outputs]  # `True` requests the stability check's noise, if the engine has it
 
@@ -24,7 +27,10 @@ class ModelCallHandler:
     """
 
     def __init__(self, architecture: Architecture, compute: Compute, *, samples: int) -> None:
-        self._architecture = architecture
+        self._inputs = list(zip(architecture.inputs, architecture.taken_shapes, strict=True))
+        self._returns = architecture.returns or [BatchType(shape, "float32") for shape in architecture.output_shapes]
+        self._sample_bytes = 8 * sum(map(math.prod, architecture.output_shapes))
+        self._min_samples = 0 if architecture.takes else 1  # a simulator may pass only its unfinished episodes
         self._compute = compute
         self._left = [samples, samples]
 
@@ -37,24 +43,29 @@ class ModelCallHandler:
         if self._left[is_noisy] < 0:
             raise Invalid(Reason.TOO_EXPENSIVE, "the evaluator asks for more samples than it declares")
 
-        shapes = [(count, *shape) for shape in self._architecture.output_shapes]
-        if 8 * sum(map(math.prod, shapes)) > MAX_MESSAGE_BYTES // 2:
+        if count * self._sample_bytes > MAX_MESSAGE_BYTES // 2:
             raise Invalid(Reason.TOO_EXPENSIVE, "the output is too large for one call")
-        outputs = self._compute(samples, is_noisy).values()
-        shaped = [output.reshape(shape) for output, shape in zip(outputs, shapes, strict=True)]
+        outputs = self._compute(samples, is_noisy).values() if count else [np.empty(0)] * len(self._returns)
+        shaped = [_restore(output, count, returned) for output, returned in zip(outputs, self._returns, strict=True)]
         return encode_arrays(bytes([Kind.OUTPUT]), shaped)
 
     def _read_samples(self, arrays: list[Array]) -> Samples:
         """Validate the arrays and key them by the architecture's input ids, in order. Raises Invalid(BAD_SHAPE)."""
-        inputs = self._architecture.inputs
-        if len(arrays) != len(inputs) or len({array.shape[:1] for array in arrays}) != 1:
+        if len(arrays) != len(self._inputs) or len({array.shape[:1] for array in arrays}) != 1:
             raise Invalid(Reason.BAD_SHAPE, "the model takes one array for each input, with as many samples")
-        for array, item in zip(arrays, inputs, strict=True):
-            if array.shape[1:] != item.shape or not array.size or (item.is_integer and array.dtype != np.int64):
+        samples = {}
+        for array, (item, shape) in zip(arrays, self._inputs, strict=True):
+            has_shape = array.ndim and len(array) >= self._min_samples and array.shape[1:] == shape
+            if not has_shape or array.dtype.kind not in ("i" if item.is_integer else "fi"):
                 raise Invalid(Reason.BAD_SHAPE, "an array does not fit its input", input=item.id, shape=array.shape)
             if item.num_values and not 0 <= array.min() <= array.max() < item.num_values:  # the same for every graph
                 raise Invalid(Reason.OUT_OF_RANGE, "an integer input is outside the project's range", input=item.id)
-        return {
-            item.id: array.astype(np.int64) if item.is_integer else array.astype(np.float64)
-            for array, item in zip(arrays, inputs, strict=True)
-        }
+            samples[item.id] = array.astype(np.int64 if item.is_integer else np.float64).reshape(-1, *item.shape)
+        return samples
+
+
+def _restore(output: Array, count: int, returned: BatchType) -> Array:
+    """Give a flattened output the shape and type that the model returns. Floats stay float64."""
+    if returned.dtype != "float32":  # the result of a cast that overflows would depend on the CPU
+        output = output.clip(-MAX_INTEGER, MAX_INTEGER).astype(returned.dtype)
+    return output.reshape(count, *returned.shape)

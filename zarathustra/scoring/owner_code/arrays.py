@@ -1,7 +1,7 @@
 """Array encoding between a Python evaluator and the model's worker. Little-endian, with no pickle or padding.
 
 arrays   count u8 | array, …
-array    type u8 (0: float64, 1: int64) | rank u8 | shape u32 × rank | data
+array    type u8 (0: float64, 1: int64, 2: bool, in outputs only) | rank u8 | shape u32 × rank | data
 """
 
 import math
@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
 ARRAY_HEADER = struct.Struct("<BB")
-TYPES = (np.dtype("<f8"), np.dtype("<i8"))
+TYPES = (np.dtype("<f8"), np.dtype("<i8"), np.dtype("?"))
 MAX_ARRAYS = 8  # an architecture's maximum number of inputs
 MAX_RANK = 6  # including the batch dimension
 
@@ -24,7 +24,7 @@ Array = NDArray[Any]
 
 
 def encode_arrays(prefix: bytes, arrays: Sequence[Array]) -> bytes:
-    """Encode `prefix` and float64 or int64 arrays as one message. They are joined only once to save memory."""
+    """Encode `prefix` and arrays of the `TYPES` as one message. They are joined only once to save memory."""
     parts = [prefix, bytes([len(arrays)])]
     for array in arrays:
         parts.append(ARRAY_HEADER.pack(TYPES.index(array.dtype), array.ndim))

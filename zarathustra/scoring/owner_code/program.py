@@ -4,10 +4,13 @@ The owner's code has full control of this process. The process serves only one r
 response as untrusted. Error messages raised here end up in evaluation reports.
 """
 
+import sys
+import threading
+import warnings
 from collections.abc import Callable
 from fractions import Fraction
 from functools import cache, partial
-from types import CodeType
+from types import CodeType, ModuleType
 from typing import Any
 
 import numpy as np
@@ -22,8 +25,11 @@ from zarathustra.sandbox.frames import read_answer, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob, encode_result, parse_round_job
+from zarathustra.scoring.owner_code.randomness import build_philox, restoring_randomness, seed_process
 
+MODULE_NAME = "evaluator"
 FILE_NAME = "evaluator.py"
+_GLOBAL_STATE = threading.RLock()  # all threads share the generators and modules that a round replaces
 
 Model = Callable[..., Array | tuple[Array, ...]]
 
@@ -37,13 +43,9 @@ def serve(descriptor: int) -> None:
     rehearse()
     job = parse_round_job(read_answer(descriptor))
     try:
-        model = partial(call_model, descriptor, False)
-        if job.deal is not None:
-            official = run(job, lambda *inputs: model(*map(round_values, inputs)))
-            body = encode_result(official, official.score)
-        else:
-            official = run(job, model)
-            body = encode_result(official, run_noisy(job, partial(call_model, descriptor, True)))
+        official = measure(_execute(job, partial(call_model, descriptor, job, False)), job)
+        noisy = official.score if job.deal else run_noisy(job, partial(call_model, descriptor, job, True))
+        body = encode_result(official, noisy)
     except BaseException as error:  # noqa: BLE001  (the owner's code may raise anything)
         body = encode_failure(error)
     write_answer(descriptor, body)
@@ -56,14 +58,32 @@ def rehearse() -> None:
 
 
 def run(job: RoundJob, model: Model) -> Round:
-    """Run the owner's evaluator with a random generator seeded only by the job's key. Its exceptions propagate."""
-    np.random.seed(np.frombuffer(job.key, "<u4"))  # NumPy's global generator was seeded by the OS at import
-    names: dict[str, Any] = {"__name__": "evaluator"}
-    exec(compile_source(job.source), names)  # noqa: S102  (this process is jailed for it)
-    if "GRID" in names:
+    """Score one round in this process, without a sandbox. The evaluator's exceptions propagate."""
+    return measure(call_evaluator(job, model), job)
+
+
+def call_evaluator(job: RoundJob, model: Model) -> object:
+    """Return the raw result of the owner's `evaluate`, and restore this process's random generators and modules."""
+    with _GLOBAL_STATE, restoring_randomness(), np.errstate(), warnings.catch_warnings():
+        shadowed = sys.modules.get(MODULE_NAME)
+        try:
+            return _execute(job, model)
+        finally:
+            sys.modules.pop(MODULE_NAME, None)
+            if shadowed is not None:
+                sys.modules[MODULE_NAME] = shadowed
+
+
+def _execute(job: RoundJob, model: Model) -> object:
+    """Import the owner's file and call its `evaluate`, with randomness that depends only on the job's key."""
+    seed_process(job.key)
+    module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # a dataclass looks up its module
+    names = vars(module)
+    exec(compile_source(job.source), names)  # noqa: S102  (operators run this in the sandbox)
+    if "GRID" in names and not job.is_extended:
         model = round_inputs_and_outputs(model, names["GRID"])
     data = [Data(job)] if job.data else []
-    return measure(names["evaluate"](model, np.random.Generator(build_philox(job.key)), *data), job)
+    return names["evaluate"](model, np.random.Generator(build_philox(job.key)), *data)
 
 
 def round_inputs_and_outputs(model: Model, grid: float) -> Model:
@@ -142,25 +162,19 @@ def measure(result: object, job: RoundJob) -> Round:
     return scored
 
 
-def build_philox(key: bytes) -> np.random.Philox:
-    """Equivalent of `np.random.Philox(key=int.from_bytes(key, "big"))` that does not ask the OS for entropy."""
-    philox = np.random.Philox(0)
-    words = np.array([int.from_bytes(key[8:], "big"), int.from_bytes(key[:8], "big")], np.uint64)
-    philox.state = {**philox.state, "state": {"counter": np.zeros(4, np.uint64), "key": words}}
-    return philox
-
-
-def call_model(descriptor: int, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
+def call_model(descriptor: int, job: RoundJob, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
     """Call the model in the worker with one batch per input. Returns float64 of shape samples × output shape.
 
     If there are several outputs, returns a tuple in the architecture's order.
     """
-    arrays = [_to_array(values) for values in inputs]
+    arrays = [_to_array(values, job) for values in inputs]
     write_answer(descriptor, encode_arrays(bytes([Kind.CALL, is_noisy]), arrays))
     answer = read_answer(descriptor)
     if answer[0] != Kind.OUTPUT:
         raise ModelRefusedError(Reason.from_code(answer[1:].decode()).short)
     outputs = parse_arrays(answer, 1)
+    if job.is_extended:
+        outputs = [output.copy() for output in outputs]  # writable
     return outputs[0] if len(outputs) == 1 else tuple(outputs)
 
 
@@ -184,8 +198,8 @@ def find_line(error: BaseException) -> int:
     return line
 
 
-def _to_array(values: object) -> Array:
-    array = np.asarray(values)
-    if array.dtype.kind not in "fiu":
+def _to_array(values: object, job: RoundJob) -> Array:
+    array = np.asarray(round_values(values) if job.deal else values)
+    if array.dtype.kind not in ("fiub" if job.is_extended else "fiu"):
         raise TypeError(f"the model takes numbers, not {array.dtype}")
     return array.astype(np.float64 if array.dtype.kind == "f" else np.int64)

@@ -242,6 +242,7 @@ def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, 
         data=job.data if declared.has_data else b"",
         deal=Deal(sub_seed(job.seed, DEALING)[:16], number, job.rounds) if is_bit_exact else None,
         calls=declared.calls or MAX_CALLS,
+        is_extended=declared.is_extended,
     )
 
 

@@ -6,15 +6,18 @@
 
 import os
 import sys
+from importlib import import_module
 
 import numpy as np
 from numpy._core._multiarray_umath import __cpu_dispatch__, __cpu_features__  # type: ignore[import-not-found]
 
+from zarathustra.formats.python_imports import EXTENDED_IMPORTS, is_scipy
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.zygote import serve_forked
 from zarathustra.scoring.owner_code import program
 
 LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=5, has_randomness=False)
+LAZY_IMPORTS = frozenset({"encodings.ascii", "encodings.latin_1", "encodings.unicode_escape", "numpy.ctypeslib"})
 
 
 def main(descriptor: int, parent: int) -> None:
@@ -27,11 +30,12 @@ def main(descriptor: int, parent: int) -> None:
 
 
 def warm_up() -> None:
-    """Trigger NumPy's lazy imports now, because a sandboxed child cannot open files."""
+    """Import all that an evaluator may use except SciPy, because a sandboxed child cannot open files."""
+    for name in sorted(EXTENDED_IMPORTS | LAZY_IMPORTS):
+        if not is_scipy(name):
+            import_module(name)
     square = np.eye(2)
     np.linalg.inv(square @ square)
-    np.fft.fft(square[0])
-    np.polynomial.Polynomial([1.0, 2.0])(1.0)
     program.rehearse()
 
 

@@ -1,8 +1,11 @@
 """Tests for a Python evaluator's return values and error messages, run here without the sandbox."""
 
+import random
 import socket
+import sys
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 import numpy as np
@@ -23,7 +26,8 @@ from zarathustra.scoring.owner_code.messages import (
     parse_result,
     parse_round_job,
 )
-from zarathustra.scoring.owner_code.program import build_philox, encode_failure, measure, run, run_noisy, serve
+from zarathustra.scoring.owner_code.program import encode_failure, measure, run, run_noisy, serve
+from zarathustra.scoring.owner_code.randomness import build_philox
 
 KEY = bytes(range(16))
 SCORE = RoundJob(KEY, samples=3, loss_range=None, source=b"")
@@ -145,6 +149,7 @@ def test_evaluator_receives_both_outputs_of_a_two_output_model(link: socket.sock
             b"evaluator_error\nline 1: ModelRefusedError: ",
         ),
         ("return model('a')", b"", b"evaluator_error\nline 1: TypeError: the model takes numbers"),
+        ("return model(True)", b"", b"evaluator_error\nline 1: TypeError: the model takes numbers"),
         ("raise SystemExit", b"", b"evaluator_error\nline 1: SystemExit: "),
     ],
 )
@@ -185,3 +190,24 @@ def evaluate(model, rng):
         for noise in (0.0, 1e-15)
     )
     assert exact == noisy
+
+
+@pytest.mark.parametrize("result", ["1", "1 / 0"])
+def test_run_leaves_the_process_as_it_was(result: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "evaluator", socket)
+    source = f"import numpy as np\nnp.seterr(all='raise')\ndef evaluate(model, rng): return {result}".encode()
+    errors, samples = np.geterr(), []
+    for _ in range(2):
+        with suppress(ZeroDivisionError):
+            run(replace(SCORE, source=source), np.exp)
+        samples += [np.random.random(), np.random.default_rng().random(), random.random()]
+    assert (len(set(samples)), sys.modules["evaluator"], np.geterr()) == (6, socket, errors)
+
+
+def test_extended_evaluator_passes_booleans_and_writes_to_unrounded_outputs(link: socket.socket) -> None:
+    source = b"GRID = 64\ndef evaluate(model, rng):\n y = model([True])\n y += 1\n return y[0]"
+    job = replace(SCORE, source=source, deal=Deal(KEY, 0, 16), is_extended=True)
+    write_answer(link.fileno(), b"".join(encode_round_job(job)))
+    assert parse_arrays(read_answer(link.fileno()), 2)[0].tolist() == [1]
+    write_answer(link.fileno(), encode_arrays(bytes([Kind.OUTPUT]), [np.array([0.25])]))
+    assert parse_result(read_answer(link.fileno()), job)[0].score == 1_250_000

@@ -46,6 +46,6 @@ services:
   evaluator: {resources: {requests: {cpu: 100m, memory: 256Mi}}}
   performer:
     resources: *small
-    settings: {FORMATS: "evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}
+    settings: {FORMATS: "evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3,architecture/4", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}
   validator: {resources: *small}
   aggregator: {settings: {TAKEOVER_BLOCKS: "3"}}

@@ -42,7 +42,9 @@ from zarathustra.formats.limits import (
     MAX_PARAMETERS_BYTES,
     MAX_REPORT_BYTES,
 )
+from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.report import check_report, compute_scores
+from zarathustra.sdk.audits.python_scores import build_earlier_request, explain_difference
 from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_referenced_file
@@ -85,6 +87,7 @@ class Evidence:
     outcome: Outcome
     claimed: ClaimEvidence | None = None
     checked: Competition | None = None  # set if the submission is the check of this competition's test set
+    python_evaluator: bytes = b""  # the owner's code, if the project is scored by it
 
     @property
     def seed(self) -> Seed:
@@ -127,7 +130,7 @@ async def collect_evidence(
     project = await reader.market.fetch_stored_project(project_id)
     competition = await reader.holdout.fetch_competition(project_id)
     deployment = reader.deployment
-    task_seed = deployment.derive_seed(task, header)
+    request = await _fetch_request(reader, task, deployment.derive_seed(task, header))
     return Evidence(
         deployment=deployment,
         task=task,
@@ -137,13 +140,27 @@ async def collect_evidence(
         posted=posted,
         report=reports.get(posted.report_cid)
         or await reader.artefacts.fetch(posted.report_cid, max_bytes=MAX_REPORT_BYTES),
-        ours=compute_scores(await evaluate(await _fetch_request(reader, task, task_seed))),
+        ours=await recompute_scores(evaluate, request, Scores.of(posted.evaluation), tolerance=task.input.tolerance),
         min_gain=project.min_gain,
         worse_tolerance=project.worse_tolerance,
         outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
         claimed=await _fetch_claim_evidence(reader, project, competition, task, last.block_number),
         checked=competition if competition.is_check(index) else None,
+        python_evaluator=request.evaluator if is_python(request.evaluator) else b"",
     )
+
+
+async def recompute_scores(evaluate: Evaluate, request: EvaluateRequest, theirs: Scores, *, tolerance: int) -> Scores:
+    """Evaluate a task locally. The scores of an earlier release are returned if only those agree with `theirs`."""
+    ours = compute_scores(await evaluate(request))
+    earlier_request = build_earlier_request(request) if is_python(request.evaluator) else None
+    if earlier_request is None or scores_agree(ours, theirs, tolerance):
+        return ours
+    earlier = await evaluate(earlier_request)
+    if earlier.reason is Reason.OVERSIZE:  # the added code must not be what confirms a failure
+        return ours
+    scores = compute_scores(earlier)
+    return scores if scores_agree(scores, theirs, tolerance) else ours
 
 
 async def _fetch_claim_evidence(
@@ -217,8 +234,12 @@ def _check_report(evidence: Evidence) -> None:
 
 def _check_scores(evidence: Evidence) -> None:
     theirs = Scores.of(evidence.posted.evaluation)
-    if not scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
-        raise _wrong_verdict_error("this machine computes different scores", ours=evidence.ours, theirs=theirs)
+    if scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
+        return
+    if evidence.python_evaluator and (cause := explain_difference(evidence.report, evidence.python_evaluator)):
+        message = f"the scores differ, but the verdict may be honest: {cause}"
+        raise Invalid(Reason.SCORE_MISMATCH, message, ours=evidence.ours, theirs=theirs)
+    raise _wrong_verdict_error("this machine computes different scores", ours=evidence.ours, theirs=theirs)
 
 
 def _check_outcome(evidence: Evidence) -> None:

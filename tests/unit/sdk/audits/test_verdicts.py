@@ -1,13 +1,18 @@
 """Tests that a valid verdict passes every audit check, and that each kind of tampering fails its own check."""
 
+import json
+import re
 from dataclasses import replace
 from typing import Any
+
+import pytest
 
 from tests.kit.verdicts import TASK, build_evidence, sign
 from zarathustra.chain.port import SeedHeader
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import Scores
 from zarathustra.core.types import Cid, Micro
+from zarathustra.scoring.provenance import describe_platform
 from zarathustra.sdk.audits.verdicts import CHECKS, Evidence, check_evidence
 
 
@@ -60,3 +65,17 @@ def test_tampered_signed_scores_fail_every_dependent_check() -> None:
     evidence = build_evidence()
     forged = replace(evidence.posted.evaluation, gain_lower_bound=Micro(0))
     assert find_failed(change_posted(evidence, evaluation=forged)) == set(CHECKS) - {"seed"}
+
+
+@pytest.mark.parametrize(
+    ("stated", "expected"),
+    [
+        ({"engine": "float32; Linux, numpy 1.2.3, scipy 0.9"}, r"^score_mismatch: .*`pip install numpy==1.2.3`"),
+        ({"detail": "line 2: ModuleNotFoundError: No module named 'numpy.ma'"}, r"^score_mismatch: .*up to 0.6.0"),
+        ({"engine": describe_platform(), "detail": "line 2: ZeroDivisionError"}, "^wrong_verdict"),
+    ],
+)
+def test_python_scores_from_other_software_are_neither_confirmed_nor_called_wrong(stated: dict, expected: str) -> None:
+    evidence = replace(build_evidence(), ours=Scores(Code.VALID, 1, 2, 0), report=json.dumps(stated).encode())
+    assert check_evidence(evidence)["scores"].startswith("wrong_verdict")
+    assert re.search(expected, check_evidence(replace(evidence, python_evaluator=b"import numpy"))["scores"])

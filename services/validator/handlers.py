@@ -16,25 +16,25 @@ detect a second validator that uses it.
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
 from services.validator.admission import Decisions
 from services.validator.foreign_votes import ForeignVotes
 from services.validator.proofs import ProofChecker
 from zarathustra.bus.records import Delivery, Header, Record
-from zarathustra.core.decision import APPROVAL, Answer, Decision, check_duty, check_proposal, decide
+from zarathustra.core.decision import APPROVAL, Answer, Decision, check_duty, check_input, check_proposal, decide
 from zarathustra.core.digests import Domain, evaluation_digest, evaluation_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry, TooEarly, Unknown
 from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
-from zarathustra.core.task import OperatorSet, Task, attempt_end, is_next_attempt, is_unavailable_due
+from zarathustra.core.task import OperatorSet, Task, attempt_end, effective_attempt, is_next_attempt, is_unavailable_due
 from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, OperatorId, Seed, Topic
 from zarathustra.core.vote import Vote
 from zarathustra.formats.limits import MAX_REPORT_BYTES
-from zarathustra.formats.report import check_report, has_known_bound
+from zarathustra.formats.report import check_report, has_known_bound, read_evaluation
 from zarathustra.operator.assessment import Assess, Assessment, give_up, is_withheld
 from zarathustra.operator.cancellation import run_while_open
 from zarathustra.operator.chain_state.head import BlockClock
@@ -153,14 +153,29 @@ class Validator:
                     self._proofs.add_attestation(message)
         return ()
 
-    async def judge(self, evaluation: Evaluation, proof_of_task: Cid) -> Decision:
+    async def judge(self, evaluation: Evaluation | None, proof_of_task: Cid) -> Decision:
         """Return how we would vote on an evaluation, without signing anything. The WebAPI uses this.
 
-        Raises Invalid if the evaluation is not eligible for a vote, and Retry if we cannot decide now.
+        Without an evaluation, only the report is judged. Raises Invalid if the evaluation is not eligible for a vote,
+        and Retry if we cannot decide now.
         """
+        if evaluation is None:
+            return await self._judge_report(proof_of_task)
         _check_proof(evaluation, proof_of_task)
         case = await self._check_against_chain(evaluation, proof_of_task)
         return await self._ports.clock.run_until(case.last_block, self._decide(case))
+
+    async def _judge_report(self, cid: Cid) -> Decision:
+        """Decide whether a report has its task's input and scores, whoever wrote it and even if the task is final."""
+        ports = self._ports
+        stated = read_evaluation(await ports.artefacts.fetch(cid, max_bytes=MAX_REPORT_BYTES))
+        task = await ports.view.fetch_task(stated.task_id)
+        seed = await self._derive_seed(task)
+        check_input(stated, task, seed=seed)
+        # A missing file gets the current attempt's time to appear, as in a vote.
+        stated = replace(stated, attempt=effective_attempt(task, ports.clock.head) or Attempt(0))
+        last_block = BlockNumber(ports.clock.head + task.attempt_blocks)
+        return await ports.clock.run_until(last_block, self._decide(Case(stated, cid, task, seed)))
 
     async def _check_claimed_sender(self, delivery: Delivery) -> None:
         """Reject senders that are in no operator set before verifying signatures, as anyone can flood the topic."""
@@ -191,15 +206,18 @@ class Validator:
         ports = self._ports
         task = await ports.view.fetch_task(evaluation.task_id)
         operators = await self._check_members(evaluation, task)
-        if not ports.seeds.is_due(task):
-            raise TooEarly(Reason.NO_SEED, "seed block is not deep enough here", task_id=task.task_id.hex())
-        seed = await ports.view.derive_seed(task)
+        seed = await self._derive_seed(task)
         head = ports.clock.head
         if is_next_attempt(task, evaluation.attempt, head):
             check_duty(evaluation, task, operators, seed=seed)
             raise TooEarly(Reason.WRONG_ATTEMPT, "attempt has not begun here", task_id=task.task_id.hex())
         check_proposal(evaluation, task, operators, seed=seed, block=head)
         return Case(evaluation, proof_of_task, task, seed)
+
+    async def _derive_seed(self, task: Task) -> Seed:
+        if not self._ports.seeds.is_due(task):
+            raise TooEarly(Reason.NO_SEED, "seed block is not deep enough here", task_id=task.task_id.hex())
+        return await self._ports.view.derive_seed(task)
 
     async def _check_members(self, evaluation: Evaluation, task: Task) -> OperatorSet:
         """Return a task's operator set. Raises Invalid unless both the proposing operator and ours are members."""

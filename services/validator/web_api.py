@@ -4,6 +4,7 @@
 
 `data` is `abi.encode(Evaluation)`, as on chain. A caller may punish the performer on `false`, so that is returned only
 for faults in what the performer published. If this operator may not vote or is too late, the response is an error.
+A request with only `proofOfTask` asks whether that report is correct.
 """
 
 from collections.abc import Awaitable, Callable
@@ -21,13 +22,13 @@ from zarathustra.runtime.web.web_api import Reply, build_route
 
 PERFORMERS_FAULTS = frozenset({Reason.REPORT_MISMATCH, Reason.WRONG_INPUT})
 
-Judge = Callable[[Evaluation, Cid], Awaitable[Decision]]
+Judge = Callable[[Evaluation | None, Cid], Awaitable[Decision]]
 
 
 def build_routes(judge: Judge) -> list[web.RouteDef]:
     """Build the `/task/validate` route. `judge` raises Invalid if we may not vote, and Retry if it cannot decide."""
 
-    async def answer(question: tuple[Evaluation, Cid]) -> Reply:
+    async def answer(question: tuple[Evaluation | None, Cid]) -> Reply:
         try:
             decision = await judge(*question)
         except Invalid as error:
@@ -41,10 +42,12 @@ def build_routes(judge: Judge) -> list[web.RouteDef]:
     return [build_route("/task/validate", parse_request_body, answer)]
 
 
-def parse_request_body(body: bytes) -> tuple[Evaluation, Cid]:
-    """Parse a `/task/validate` request into the evaluation and its report's CID. Raises Invalid(UNPARSABLE)."""
+def parse_request_body(body: bytes) -> tuple[Evaluation | None, Cid]:
+    """Parse a request into the evaluation, if it has one, and its report's CID. Raises Invalid(UNPARSABLE)."""
     try:
         document = parse_json(body.decode())
+        if document.keys() == {"proofOfTask"} and isinstance(document["proofOfTask"], str):
+            return None, Cid(document["proofOfTask"])
         proof_of_task, data = document["proofOfTask"], bytes.fromhex(document["data"].removeprefix("0x"))
         performer = OperatorId(parse_address(document["performer"]))
         definition = document["taskDefinitionId" if "taskDefinitionId" in document else "taskDefinitionID"]

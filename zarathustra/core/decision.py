@@ -61,6 +61,11 @@ def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, se
     performer = performer_of(operators.operators, seed, evaluation.attempt)
     if performer.operator_id != evaluation.performer:
         raise Invalid(Reason.WRONG_PERFORMER, "not this attempt's performer", sent=evaluation.performer.hex())
+    check_input(evaluation, task, seed=seed)
+
+
+def check_input(evaluation: Evaluation, task: Task, *, seed: Seed) -> None:
+    """Raise Invalid unless scores are for the task's input."""
     if evaluation.input_hash != input_hash(task.input_root, seed):
         raise Invalid(Reason.WRONG_INPUT, "input hash differs from ours", sent=evaluation.input_hash.hex())
 

@@ -12,7 +12,7 @@ from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, jackknife_lower_bound, mean_score
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Evaluation, Micro, TaskId, validate_length
+from zarathustra.core.types import Attempt, Evaluation, Micro, OperatorId, TaskId, validate_length
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object, validate_keys
 from zarathustra.wire.evaluator import EvaluateResult
@@ -135,6 +135,27 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
             _require(len(champion) == len(challenger), "report's rounds are not paired")
             is_right = document.get(CONFIDENCE_BOUND) == jackknife_lower_bound(champion, challenger)
             _require(is_right, "report's confidence bound does not follow from its rounds")
+
+
+def read_evaluation(report: bytes) -> Evaluation:
+    """Return the evaluation that a report states, with zeros for its attempt, performer and report hash.
+
+    Raises the errors of `check_report`.
+    """
+    document = _parse(report)
+    try:
+        task_id, input_hash = (bytes.fromhex(str(document[key]).removeprefix("0x")) for key in ("taskId", "inputHash"))
+        code, champion, challenger, gain = (
+            Micro(int(str(document[key]))) for key in ("code", "championScore", "challengerScore", "gainLowerBound")
+        )
+        nobody = OperatorId(bytes(20))
+        evaluation = Evaluation(
+            TaskId(task_id), Attempt(0), nobody, input_hash, Code(code), champion, challenger, gain, bytes(32)
+        )
+    except (ValueError, Invalid) as error:
+        raise Invalid(Reason.REPORT_MISMATCH, "report has a malformed id, code or score") from error
+    check_report(report, evaluation)
+    return evaluation
 
 
 def is_report(data: bytes) -> bool:

@@ -27,9 +27,9 @@ DATA = "0x" + encode_evaluation(EVALUATION).hex()
 QUESTION = {"proofOfTask": REPORT, "data": DATA, "taskDefinitionId": 0, "performer": "0x" + "0a" * 20}
 
 
-def answer_with(answer: Decision | ZarathustraError) -> Judge:
+def answer_with(answer: Decision | ZarathustraError, expected: Evaluation | None = EVALUATION) -> Judge:
     async def judge(evaluation: Evaluation, proof_of_task: Cid) -> Decision:
-        assert (evaluation, proof_of_task) == (EVALUATION, REPORT)
+        assert (evaluation, proof_of_task) == (expected, REPORT)
         if isinstance(answer, ZarathustraError):
             raise answer
         return answer
@@ -116,7 +116,8 @@ async def test_validate_reports_busy_while_another_request_is_in_progress() -> N
         {"data": b"no JSON"},
         {"data": b"\xff\xfe"},
         {"json": []},
-        {"json": {"proofOfTask": REPORT}},
+        {"json": {"proofOfTask": 7}},
+        {"json": {"proofOfTask": REPORT, "data": DATA}},
         {"json": QUESTION | {"data": "0xzz"}},
         {"json": QUESTION | {"data": DATA[:-2]}},
         {"json": QUESTION | {"data": None}},
@@ -129,3 +130,18 @@ async def test_validate_rejects_a_malformed_request(request_: dict[str, Any]) ->
     async with serve(answer_with(APPROVAL)) as client:
         status, document, _ = await client.ask(**request_)
     assert (status, document["error"]) == (400, True)
+
+
+@pytest.mark.parametrize(
+    ("decided", "expected"),
+    [
+        (APPROVAL, (200, True)),
+        (Invalid(Reason.REPORT_MISMATCH, "parse report"), (200, False)),
+        (Retry(Reason.UNAVAILABLE, "fetch the report"), (503, None)),
+        (Invalid(Reason.BAD_CID, "parse the CID"), (409, None)),
+    ],
+)
+async def test_validate_takes_a_report_alone(decided: Decision | ZarathustraError, expected: tuple) -> None:
+    async with serve(answer_with(decided, None)) as client:
+        status, document, _ = await client.ask(json={"proofOfTask": REPORT})
+    assert (status, document["data"]) == expected

@@ -1,6 +1,7 @@
 """Tests for how the validator handles a single proposal: approve, reject, abstain, ignore or retry."""
 
 import asyncio
+import json
 import sqlite3
 from collections.abc import AsyncIterator, Callable
 from contextlib import closing
@@ -34,6 +35,7 @@ from zarathustra.formats.report import conclude
 from zarathustra.runtime.rate_limits.per_block import MAX_IN_BLOCK
 from zarathustra.runtime.records import build_record
 from zarathustra.signing.signer import EcdsaSigner
+from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateResult, Priority
 
 
@@ -692,3 +694,35 @@ async def test_judging_unknown_tasks_does_not_count_against_the_performers_rate_
             await site.validator.judge(replace(evaluation, task_id=TaskId(number.to_bytes(32, "big"))), report)
     with pytest.raises(Retry, match=r"^unknown_task:"):
         await scene.handle(site, seal(replace(evaluation, task_id=TaskId(b"\x01" * 32)), report))
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+async def test_report_alone_is_judged_by_its_scores(scene: Scene, task: Task, site: Site, is_late: bool) -> None:
+    reports = [(await scene.evaluate(task, drift=drift))[1] for drift in (0, 1_000)]
+    if is_late:
+        await scene.driver.mine_to(task.deadline + 1)
+    honest, false = [await within(site.validator.judge(None, report)) for report in reports]
+    assert (honest, false.answer, false.reason) == (APPROVAL, "reject", Reason.SCORE_MISMATCH)
+
+
+@pytest.mark.parametrize(
+    ("change", "error"),
+    [
+        ({"inputHash": "0x" + "11" * 32}, "wrong_input"),
+        ({"taskId": "0x" + "11" * 32}, "unknown_task"),
+        ({"format": "report/9"}, "bad_format"),
+        *(({"taskId": value}, "report_mismatch") for value in ("0x11", "text", None)),
+        *(({"code": value}, "report_mismatch") for value in (99, [], False)),
+        *(({"championScore": value}, "report_mismatch") for value in (7, "7", 0.5, 10**15, None)),
+    ],
+)
+async def test_edited_report_is_refused(scene: Scene, task: Task, site: Site, change: dict, error: str) -> None:
+    report = json.loads(await site.artefacts.fetch((await scene.evaluate(task))[1], max_bytes=4096))
+    edited = await scene.files.add(json.dumps(report | change, separators=(",", ":")).encode())
+    with pytest.raises((Invalid, Retry), match=f"^{error}:"):
+        await site.validator.judge(None, edited)
+
+
+async def test_unavailable_report_is_not_judged(site: Site) -> None:
+    with pytest.raises(Retry, match=r"^unavailable:"):
+        await site.validator.judge(None, compute_cid(b"absent"))

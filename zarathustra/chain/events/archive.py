@@ -89,7 +89,8 @@ class _Archive:
     async def update(self, head: BlockNumber) -> None:
         """Load the cache, and scan the remaining blocks. An interrupted scan saves its progress too."""
         folder, settled = find_cache_folder("logs"), BlockNumber(head - UNCACHED_BLOCKS)
-        anchor = await fetch_header(self._rpc, settled) if settled > self._deployed_at else None
+        needs_cache = settled > self._deployed_at and not self._rpc.keeps_all_logs
+        anchor = await fetch_header(self._rpc, settled) if needs_cache else None
         if folder is None or anchor is None:
             await self._scan(head)
             return

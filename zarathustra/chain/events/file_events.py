@@ -58,7 +58,7 @@ class EventCursor:
 
     async def read(self, head: BlockNumber) -> list[tuple[BlockNumber, Any]] | None:
         """Return the events of the next range of blocks, or None if it had to be skipped. Raises Retry."""
-        last = BlockNumber(min(head, self.next + self._pace.length - 1))
+        last = head if self._rpc.keeps_all_logs else BlockNumber(min(head, self.next + self._pace.length - 1))
         pace = Pace(is_witnessed=False) if head - self._first < RECENT_BLOCKS else self._pace
         try:
             spans = scan_spans(self._rpc, self._filter, self._first, last, pace=pace)

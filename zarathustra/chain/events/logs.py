@@ -2,7 +2,7 @@
 
 A pruned node keeps all headers, but may silently return no logs, or only some, for an old range. To detect that, each
 range query is batched with a pruning probe: a query for the logs of a *witness*, the first block in the range whose
-header shows that it has logs.
+header shows that it has logs. A private chain never prunes, and most of its blocks are empty, so it gets no probe.
 """
 
 import re
@@ -31,6 +31,7 @@ FEW_LOGS: Final = 2_000  # with fewer logs, try a longer range; providers stop a
 FORGET_AFTER: Final = 64  # successful ranges until a rejected length is tried again
 SHORTEST_CUT: Final = 100  # no known provider silently truncates a response with fewer logs
 MAX_TIMEOUTS: Final = 3  # consecutive timeouts before a scan gives up
+TIMEOUT_DIVISOR: Final = 16  # of a private chain's range, so that MAX_TIMEOUTS reduce a year to 2,000 blocks
 PRUNED: Final = "node has pruned the logs of old blocks; use one that keeps them"
 
 _NARROWING: Final = frozenset({Reason.RPC_ERROR, Reason.RPC_TIMEOUT})
@@ -256,19 +257,47 @@ def _build_has_logs_call(number: BlockNumber, last: BlockNumber) -> Call:
     return Call("eth_getBlockByNumber", (format_quantity(number), False), parse)
 
 
-async def scan_spans(
+def scan_spans(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, *, pace: Pace | None = None
 ) -> AsyncIterator[Span]:
     """Yield the logs of blocks `first` to `last` in consecutive ranges, adapting the range size to the provider.
 
     An error, a truncated response or a timeout halves the range, down to one block. Few logs double it. If a reorg
     happens during the scan, logs of the affected blocks may be missing or repeated. `pace` carries the range size over
-    to the next scan.
+    to the next scan. A private chain needs no `pace`, because each scan first asks it for the whole range.
 
     Raises Retry if even a single block is rejected, if no node is reachable or has the blocks, if all nodes rate-limit
     us, or after MAX_TIMEOUTS timeouts. Raises HistoryPruned if no node still has the old logs.
     """
-    pace = pace or Pace()
+    if rpc.keeps_all_logs:
+        return _scan_private_chain(rpc, log_filter, first, last)
+    return _scan_public_chain(rpc, log_filter, first, last, pace or Pace())
+
+
+async def _scan_private_chain(
+    rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber
+) -> AsyncIterator[Span]:
+    """Scan a node that limits only the size of a response, so a rejected length says nothing about later blocks."""
+    start, end, timeouts = first, last, 0
+    while start <= last:
+        length = end - start + 1
+        try:
+            logs = await fetch_logs_between(rpc, log_filter, start, end)
+        except Retry as error:
+            is_timeout = error.reason is Reason.RPC_TIMEOUT  # geth reads every block while it rebuilds its index
+            timeouts += is_timeout
+            if error.reason not in _NARROWING or end == start or timeouts > MAX_TIMEOUTS:
+                raise
+            end = BlockNumber(start + (length - 1) // (TIMEOUT_DIVISOR if is_timeout else 2))
+            continue
+        yield Span(start, end, logs)
+        length *= 2 if len(logs) < FEW_LOGS else 1
+        start, end, timeouts = BlockNumber(end + 1), BlockNumber(min(end + length, last)), 0
+
+
+async def _scan_public_chain(
+    rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, pace: Pace
+) -> AsyncIterator[Span]:
     start, timeouts = first, 0
     while start <= last:
         end = BlockNumber(min(start + pace.length - 1, last))

@@ -33,6 +33,8 @@ class BatchingRpc(Rpc):
     """An `Rpc` wrapper that merges concurrent calls into batch requests. Results and errors are unchanged."""
 
     def __init__(self, rpc: Rpc) -> None:
+        """Wrap a client that has made its first call, from which it learns whether its node keeps all logs."""
+        self.keeps_all_logs = rpc.keeps_all_logs
         self._rpc = rpc
         self._open: _Batch | None = None
 

@@ -36,7 +36,7 @@ from zarathustra.chain.nodes.quantities import parse_quantity
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
-from zarathustra.system.http_client import JSON_HEADERS, HttpClient, HttpError, Timeouts
+from zarathustra.system.http_client import JSON_HEADERS, HttpClient, HttpError, Response, Timeouts
 from zarathustra.system.loop_clock import get_time
 
 if TYPE_CHECKING:
@@ -54,6 +54,7 @@ FOLLOWING_S: Final = 5.0  # time for a new block to reach all of a provider's no
 HEADS_EVERY_S: Final = 15.0  # interval between comparisons of the endpoints' latest blocks
 UNUSED_INTERVALS: Final = 20  # comparisons that are skipped while no calls are made
 FIRST_HEADS_S: Final = 2.0  # how long the first call waits for the first comparison
+ALL_LOGS_HEADER: Final = "Zarathustra-Keeps-All-Logs"  # a private chain's responses have it, with the value "true"
 
 ObserveRequest = Callable[[str, str, float, bool], None]
 """Called after every request with (method, host, seconds, is_success); the method of a batch is `batch`."""
@@ -61,6 +62,9 @@ ObserveRequest = Callable[[str, str, float, bool], None]
 
 class Rpc(Protocol):
     """Interface of a JSON-RPC client. Implementations inherit from it, and only need to define `call_many`."""
+
+    # Whether the node is a private chain's, which neither prunes nor truncates logs, and accepts any range of blocks.
+    keeps_all_logs: bool = False
 
     @cached_property
     def w3(self) -> "AsyncWeb3[Any]":
@@ -128,6 +132,7 @@ class HttpRpc(Rpc):
         self._http = HttpClient(Timeouts(total=timeout_s), guard=None, connections=MAX_CONNECTIONS, decompresses=True)
         self._watch: asyncio.Task[None] | None = None
         self._id_checks: dict[str, asyncio.Task[list[Any]]] = {}  # the latest for each URL
+        self._may_prune = {endpoint.url for endpoint in self._endpoints.all}
         self._has_heads = asyncio.Event()
         self._was_called = asyncio.Event()
         self._required, self._required_until = BlockNumber(0), 0.0
@@ -339,7 +344,7 @@ class HttpRpc(Rpc):
 
     async def _post(self, endpoint: Endpoint, body: Any) -> Any:
         try:
-            return await _exchange(self._http, endpoint.url, json.dumps(body).encode())
+            response = await _exchange(self._http, endpoint.url, json.dumps(body).encode())
         except HttpError as error:
             if error.is_cut_off:
                 raise Retry(Reason.RPC_ERROR, "the response was cut off", error=str(error)) from error
@@ -350,6 +355,10 @@ class HttpRpc(Rpc):
             raise Retry(Reason.RPC_UNREACHABLE, "cannot reach the RPC endpoint", error=str(error)) from error
         except ValueError as error:  # a redirect to an invalid URL
             raise Retry(Reason.RPC_UNREACHABLE, "cannot reach the RPC endpoint", error=type(error).__name__) from error
+        if response.headers.get(ALL_LOGS_HEADER) == "true":
+            self._may_prune.discard(endpoint.url)
+            self.keeps_all_logs |= not self._may_prune
+        return parse_response(response.status, response.headers, response.body)
 
 
 async def validate_chain_id(rpc: Rpc, chain_id: int) -> None:
@@ -388,8 +397,8 @@ def _parse_number(answer: Any) -> BlockNumber:
     return BlockNumber(parse_quantity(answer))
 
 
-async def _exchange(http: HttpClient, address: str, body: bytes) -> Any:
-    """POST a JSON-RPC request and return the parsed JSON response.
+async def _exchange(http: HttpClient, address: str, body: bytes) -> Response:
+    """POST a JSON-RPC request and return the HTTP response.
 
     The request is repeated once if the server closes the connection, because a keep-alive connection may just have
     expired. Redirects are followed with the same POST.
@@ -403,7 +412,7 @@ async def _exchange(http: HttpClient, address: str, body: bytes) -> Any:
                 raise
             continue
         if response.status not in REDIRECTING_STATUSES or "Location" not in response.headers:
-            return parse_response(response.status, response.headers, response.body)
+            return response
         url = url.join(URL(response.headers["Location"]))
     raise Retry(Reason.RPC_ERROR, "the RPC endpoint redirects too many times")
 

@@ -14,7 +14,7 @@ epoch. The transaction is simulated first, so a proof is not sent twice after a 
 
 from dataclasses import dataclass
 
-from services.aggregator.turns import is_turn_of
+from services.aggregator.turns import fetch_rotation
 from zarathustra.chain.port import Deployment, Receipt, TaskReader, TaskSender
 from zarathustra.core.aggregation.proofs import is_punishable
 from zarathustra.core.digests import input_hash
@@ -68,16 +68,17 @@ class ConflictFiler:
     async def _wait_for_turn(self, task_id: TaskId) -> Task:
         """Wait until this operator should send the conflict proof, and return the task's current state.
 
-        Operators take turns sending. After `takeover_blocks` blocks, this operator sends even if it is not its turn.
+        Operators take turns sending. After `takeover_blocks` blocks, they also send out of turn, one after another.
         """
         clock, reader = self._ports.clock, self._ports.reader
         head = first = await clock.wait_for(0)
-        while True:
-            task = await reader.fetch_task(task_id)
-            is_late = head >= first + self._takeover_blocks
-            if is_late or await is_turn_of(self._ports.sender.operator_id, reader, task, head):
-                return task
+        task = await reader.fetch_task(task_id)
+        rotation, deadline = await fetch_rotation(reader, task, self._ports.sender.operator_id), task.deadline
+        takeover = rotation.plan_takeover(first, self._takeover_blocks, lambda block: block < deadline)
+        while head < takeover and not rotation.is_our_turn(head):
             head = await clock.wait_for_next(after=head)
+            task = await reader.fetch_task(task_id)
+        return task
 
     async def _check_and_send_proof(self, task: Task, found: ConflictFound) -> Receipt | None:
         """Check a proof against our RPC node, then send it. Raises Invalid if the proof would not lead to a slash."""

@@ -18,9 +18,11 @@ the service stops between a mined transaction and its CertificatePosted, the nex
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from services.aggregator.fold_loop import ReadTask
+from services.aggregator.turns import SPARE_BLOCKS, fetch_rotation
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.core.aggregation.rules import may_certify
@@ -29,7 +31,7 @@ from zarathustra.core.digests import Domain, evaluation_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound, Message, TaskStalled
 from zarathustra.core.reasons import Reason
-from zarathustra.core.task import Task, turn_of
+from zarathustra.core.task import Task
 from zarathustra.core.types import Address, BlockNumber, Slot, TaskId, Topic
 from zarathustra.core.vote import Vote
 from zarathustra.operator.chain_state.head import BlockClock
@@ -38,7 +40,6 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_MET: Final = 10_000  # bounded, because anyone can replay our old records
-SPARE_BLOCKS: Final = 4  # for a takeover to be mined; waiting for a batch can cost us our turn
 
 
 @dataclass(frozen=True)
@@ -79,7 +80,11 @@ class Poster:
         self._posts = metrics.counter(
             "posts", "Certificate posts by result: `posted`, `not_needed` or a reason", ["ending"]
         )
-        self._gas = metrics.counter("gas_units", "Gas used for posting certificates")
+        self._gas = metrics.counter("gas_units", "Gas used for posting certificates, and for reverted transactions")
+        self._reverted_gas = metrics.counter(
+            "reverted_gas_units", "Gas lost on reverted transactions, usually because another operator was first"
+        )
+        self._counted_reverted_gas = 0
 
     async def on_certificate(self, delivery: Delivery) -> Sequence[Record]:
         """Handle a Kafka record with a certificate (the operators' aggregated votes) by posting it on chain.
@@ -100,6 +105,15 @@ class Poster:
             return await self._handle(message)
         finally:
             self._seen[name] = place, self._ports.clock.head
+            self._count_reverted_gas()
+
+    def _count_reverted_gas(self) -> None:
+        """Update the metrics from the sender's total, because a reverted batch belongs to no single certificate."""
+        if gas := self._ports.sender.reverted_gas - self._counted_reverted_gas:
+            self._counted_reverted_gas += gas
+            self._gas.inc(gas)
+            self._reverted_gas.inc(gas)
+            self._log.info("Transaction reverted", gas=gas)
 
     def _is_duplicate(self, name: Hashable, place: object) -> bool:
         """Return whether a duplicate of this message is being handled, or was handled recently.
@@ -122,7 +136,7 @@ class Poster:
     async def _wait_for_turn(self, certificate: CertificateIssued) -> Task:
         """Wait until this operator should post a certificate (the aggregated votes), and return the task as it is then.
 
-        Operators take turns posting. After `takeover_blocks` blocks, this operator posts even if it is not its turn.
+        Operators take turns posting. After `takeover_blocks` blocks, they also post out of turn, one after another.
         Returns at once if the task no longer accepts the certificate.
         """
         clock, reader, vote = self._ports.clock, self._ports.reader, _vote_of(certificate)
@@ -131,16 +145,17 @@ class Poster:
         if not may_certify(task, vote, _next_block(head)):
             return task
         is_burst = self._note_arrival(first)
+        # Waiting for a batch can cost us our turn, so there must be time for a takeover.
         if is_burst and may_certify(task, vote, BlockNumber(head + self._takeover_blocks + SPARE_BLOCKS)):
             head = await clock.wait_for_next(after=head)
-        # Unlike `is_turn_of`, this reads the rotation once, and not at each block for each waiting certificate.
-        members, turn_blocks = await asyncio.gather(
-            reader.fetch_operator_set(task.set_version), reader.fetch_turn_blocks()
-        )
-        while head < first + self._takeover_blocks:
-            # A post in our own turn earns us the aggregator's share.
-            if turn_of(members.operators, _next_block(head), turn_blocks).operator_id == self._ports.signer.operator_id:
-                break
+        rotation = await fetch_rotation(reader, task, self._ports.signer.operator_id)
+        takeover = rotation.plan_takeover(first, self._takeover_blocks, partial(may_certify, task, vote))
+        while head < takeover and not rotation.is_our_turn(head):  # a post in our turn earns the aggregator's share
+            is_overdue = head >= first + self._takeover_blocks
+            if is_overdue and not may_certify(
+                (await self._ports.read_task(vote.task_id)).task, vote, _next_block(head)
+            ):
+                break  # a settled task must not hold one of the consumer's slots for a whole rotation
             head = await clock.wait_for_next(after=head)
         return task if head == first else (await self._ports.read_task(vote.task_id)).task
 

@@ -136,6 +136,11 @@ class ChainTaskSender:
         """The operator's id, which is the address that sends its transactions."""
         return OperatorId(self._sender.address)
 
+    @property
+    def reverted_gas(self) -> int:
+        """The gas that this sender has paid for transactions that reverted."""
+        return self._sender.reverted_gas
+
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         """Post the operators' signed verdict (a certificate) on chain, and return the receipt once it is mined.
 

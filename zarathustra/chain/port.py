@@ -203,6 +203,11 @@ class TaskReader(Protocol):
 class TaskSender(Protocol):
     """Interface for sending an operator's transactions. It manages the nonces, so create only one per key."""
 
+    @property
+    def reverted_gas(self) -> int:
+        """The gas that this sender has paid for transactions that reverted."""
+        ...
+
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         """Post the operators' signed verdict (a certificate) on chain, and wait until it is mined.
 

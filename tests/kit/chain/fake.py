@@ -232,6 +232,9 @@ class FakeChain:
         self._check_reachable()
         return self.operators.version
 
+    async def scale_blocks(self, blocks: int) -> int:
+        return blocks
+
     async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject:
         self._check_reachable()
         self.project_reads += 1
@@ -334,6 +337,7 @@ class FakeSender:
     ended: list[tuple[str, ProjectId]] = field(default_factory=list)  # calls that release, close or withdraw
     proven: list[ConflictFound] = field(default_factory=list)
     seals: int = 0
+    reverted_gas: int = 0
 
     is_reachable: bool = True
     refusal: Invalid | None = None  # raised by `submit_certificate` and `prove_conflict`

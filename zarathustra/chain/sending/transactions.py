@@ -109,6 +109,7 @@ class Sender:
         max_fee: Wei = DEFAULT_MAX_FEE,
     ) -> None:
         """Create a sender for the account of `signer`, which is either a raw secret key or a `Signer`."""
+        self.reverted_gas = 0  # paid for all transactions that were mined and failed
         self._rpc = rpc
         self._account = _load_account(signer) if isinstance(signer, bytes) else signer
         self._view = AccountView(rpc, self.address)
@@ -451,7 +452,9 @@ class Sender:
 
     async def _handle_receipt(self, found: FoundReceipt, flight: Flight) -> Mined:
         if not found.has_succeeded:
-            raise await self._explain_failure(flight, found.receipt.block_number)
+            failure = await self._explain_failure(flight, found.receipt.block_number)
+            self.reverted_gas += found.receipt.gas_used  # only now, because a failed explanation is retried
+            raise failure
         self._last_receipt = found.receipt
         self._rpc.require_block(found.receipt.block_number)
         return Mined(found.receipt, found.logs)

@@ -1,13 +1,17 @@
 """Tests of the aggregator's certificate poster, on the real contracts and a real RPC node."""
 
 import asyncio
+from collections.abc import Sequence
 
 from services.aggregator.poster import Poster, PosterPorts
 from services.aggregator.wiring import build_task_cache
 from tests.kit.bus.records import deliver
-from tests.kit.chain.market import OPERATOR_KEYS, TestMarket, Verdict, make_params
+from tests.kit.chain.hooked_rpc import HookedRpc
+from tests.kit.chain.market import OPERATOR_KEYS, TestMarket, Verdict, make_params, open_market
+from tests.kit.metrics import count
 from tests.kit.waiting import within
 from zarathustra.chain.nodes.gathering import BatchingRpc
+from zarathustra.chain.nodes.rpc import Call
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound
 from zarathustra.core.types import Topic
@@ -51,8 +55,27 @@ async def test_account_that_settled_a_task_is_known_from_the_logs_of_changes(mar
     assert updates.posters == {task_id: market.operators[1].address}
 
 
+async def test_gas_of_a_post_that_comes_second_is_counted(market: TestMarket) -> None:
+    await market.owner_market.create_project(make_params())
+    await market.rpc.call("anvil_mine", "0x3")
+    (task_id,) = await market.tasks.fetch_open_tasks()
+    certificate = await market.build_certificate(await market.tasks.fetch_task(task_id), Verdict())
+
+    async def overtake(calls: Sequence[Call]) -> None:
+        if any(call.method == "eth_sendRawTransaction" for call in calls):
+            await market.post(certificate, operator=1)
+
+    slow, metrics = open_market(HookedRpc(market.rpc, before=overtake), market.record), Metrics("aggregator")
+    assert await post(slow, market.tasks, [certificate], metrics) == []
+    (receipt,) = await market.rpc.call("eth_getBlockReceipts", "latest")
+    assert receipt["status"] == "0x0"
+    assert (
+        count(metrics, "gas_units_total") == count(metrics, "reverted_gas_units_total") == int(receipt["gasUsed"], 16)
+    )
+
+
 async def post(
-    market: TestMarket, reader: ChainTaskReader, certificates: list[CertificateIssued]
+    market: TestMarket, reader: ChainTaskReader, certificates: list[CertificateIssued], metrics: Metrics | None = None
 ) -> list[CertificatePosted]:
     """Give all certificates to the first operator's poster at once, and return its `CertificatePosted` messages."""
     signer = EcdsaSigner(OPERATOR_KEYS[0].ecdsa, market.domain)
@@ -68,7 +91,7 @@ async def post(
         cache.tasks.read,
         cache.updates.posters.get,
     )
-    poster = Poster(ports, Metrics("aggregator"), takeover_blocks=0, file_conflict=refuse)
+    poster = Poster(ports, metrics or Metrics("aggregator"), takeover_blocks=0, file_conflict=refuse)
     records = [build_record(Topic.CERTIFICATES, one, signer=signer, time_ms=0) for one in certificates]
     running = asyncio.create_task(clock.run(asyncio.Event()))
     answers = await within(asyncio.gather(*(poster.on_certificate(deliver(record)) for record in records)))

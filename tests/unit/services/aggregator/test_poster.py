@@ -309,3 +309,20 @@ async def test_certificate_redelivered_after_a_crash_reports_the_on_chain_result
 
     chain.postings[vote] = Posting(receipt, Address(b"\x77" * 20))
     assert await post(poster) == []  # another operator posted it and reports it
+
+
+@pytest.mark.parametrize("is_settled", [False, True])
+async def test_second_operator_in_line_gives_the_first_takeover_time_to_be_mined(
+    poster: Poster, sender: FakeSender, driver: ChainDriver, is_settled: bool
+) -> None:
+    driver.chain.turn_blocks = OUR_TURN  # slot 1 has a long turn, and slot 2 is next
+    posting = asyncio.create_task(post(poster))
+    await until_read(driver.chain, 1)
+    await driver.mine_to(OUR_TURN + TAKEOVER_BLOCKS)
+    await let_others_run()
+    assert sender.posted == []
+    if is_settled:
+        driver.chain.close_task(TASK.task_id)
+    await driver.mine_to(OUR_TURN + TAKEOVER_BLOCKS + (1 if is_settled else TAKEOVER_BLOCKS // 2))
+    await posting
+    assert sender.posted == ([] if is_settled else [CERTIFICATE])

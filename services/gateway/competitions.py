@@ -64,9 +64,10 @@ class Competitions:
         if cid != (expected := find_test_set_cid(evaluator, digest)):
             raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {expected}")
 
-    def fetch_pin_expiry(self, project: Project) -> PinEnd:
+    async def fetch_pin_expiry(self, project: Project) -> PinEnd:
         """Return when the IPFS pins of a competition's test set and models expire."""
-        return format_pin_name(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
+        kept_blocks = await self._market.scale_blocks(KEPT_BLOCKS)
+        return format_pin_name(self._deployment.chain_id, project.open_until + kept_blocks)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
         """Return the CID of the model that operators evaluate next, if the request comes from its author.

@@ -163,7 +163,7 @@ class UploadHandlers:
         cid = await self._store_model(request, caller, is_secret=is_secret)
         if cid == claimed and competitions is not None and is_competition:
             with suppress(Retry):  # the file is stored, and `pinning` tries again after the reveal
-                await self._writer.pin(cid, end=competitions.fetch_pin_expiry(caller.project))
+                await self._writer.pin(cid, end=await competitions.fetch_pin_expiry(caller.project))
         return await self._respond(cid)
 
     async def on_test_set(self, request: web.Request) -> web.Response:
@@ -183,7 +183,7 @@ class UploadHandlers:
         async with self.receiver.receive(file, _choose_priority(file, is_due=is_due)) as content:
             cid = await identify(file, content)
             await self._competitions.validate_test_set(caller.project, competition, cid)
-            await self._pin_test_set(cid, content, self._competitions.fetch_pin_expiry(caller.project))
+            await self._pin_test_set(cid, content, await self._competitions.fetch_pin_expiry(caller.project))
         return await self._respond(cid)
 
     async def on_metadata(self, request: web.Request) -> web.Response:

@@ -22,6 +22,7 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
@@ -118,6 +119,7 @@ async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clie
         fetch_project=market.fetch_stored_project,
         chain_id=deployment.chain_id,
         probe_store=artefacts.probe,
+        kept_blocks=await market.scale_blocks(KEPT_BLOCKS),
     )
     jobs = {"probes": build_probes(runtime, clients, fetch_head), "pins": pinner.run}
     middlewares = [build_middleware(runtime.metrics)]

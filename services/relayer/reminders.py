@@ -23,7 +23,7 @@ from zarathustra.relaying.responses import EntryState, RankingRow, WithdrawalSta
 
 LAST_FRACTION: Final = 3  # the second reminder comes in the last third of the claim or release period
 REORG_BLOCKS: Final = 64
-KEPT_BLOCKS: Final = 648_000  # about 90 days, for which a finished leaderboard can be recomputed
+KEPT_BLOCKS: Final = 648_000  # 90 days of 12 s blocks, for which a finished leaderboard can be recomputed
 RANKING_SECONDS: Final = 3 * DAY  # after claims close, results wait this long for models that are still unscored
 OWN_RELEASE_SECONDS: Final = 3_600  # a host who has left the test set here is reminded only if it is not out by then
 RESUME: Final = "zarathustra submission resume"
@@ -165,13 +165,14 @@ class Reminders:
         if snapshot.block < over_at + REORG_BLOCKS:
             return
         await self._models.discard_all(self._models.select(project_id, "file != ''"))
+        kept_blocks = await self._context.chain.market.scale_blocks(KEPT_BLOCKS)
         with database.transaction():
             database.delete_file(project_id, TEST_SET)
             database.write("UPDATE competitions SET is_closed = 1 WHERE project = ?", project_id)
             database.write(
                 "DELETE FROM files WHERE project IN"
                 " (SELECT project FROM competitions WHERE is_closed AND over_at_block < ?)",
-                snapshot.block - KEPT_BLOCKS,
+                snapshot.block - kept_blocks,
             )
 
 

@@ -118,6 +118,7 @@ class History:
         metadata: The latest CIDs that replaced the metadata in `params`, newest first.
         peer_metadata: The metadata's CIDs according to the peers, who are asked if logs are missing.
         lacks_cid: Whether the CID of the champion or of a pending model is unknown.
+        kept_blocks: The number of blocks in four weeks of this chain.
     """
 
     params: ProjectParams
@@ -131,6 +132,7 @@ class History:
     metadata: tuple[str, ...] = ()
     peer_metadata: tuple[str, ...] = ()
     lacks_cid: bool = False
+    kept_blocks: int = KEPT_BLOCKS
 
     @property
     def metadata_cids(self) -> tuple[str, ...]:
@@ -157,7 +159,10 @@ class History:
     def list_recent(self, head: BlockNumber) -> list[SubmissionIndex]:
         """Return the submissions outside the archive whose verdicts can still be verified."""
         archived = self.archived
-        return [index for index, model in self.models.items() if _is_recent(model, head) and index not in archived]
+        return [index for index, model in self.models.items() if self.is_recent(model, head) and index not in archived]
+
+    def is_recent(self, model: Model, head: BlockNumber) -> bool:
+        return model.retired_at is not None and head < model.retired_at + self.kept_blocks
 
     def is_task_half_over(self, head: BlockNumber) -> bool:
         """Return whether the project's open evaluation task is in its second half."""
@@ -170,7 +175,7 @@ class History:
         A project keeps its place for four weeks after its end, so that a full archive cannot take the winner before its
         owner has downloaded it.
         """
-        has_ended = self.ended_at is not None and not (self.has_winner and head < self.ended_at + KEPT_BLOCKS)
+        has_ended = self.ended_at is not None and not (self.has_winner and head < self.ended_at + self.kept_blocks)
         return (Tier.ARCHIVE,) if has_ended and not self.list_pending(head) else (Tier.ACTIVE, Tier.ARCHIVE)
 
     def build_names(self, head: BlockNumber) -> Names:
@@ -272,10 +277,6 @@ def _forget_old(history: History, block: BlockNumber) -> History:
     models = {
         index: model
         for index, model in history.models.items()
-        if index in needed or model.retired_at is None or _is_recent(model, block)
+        if index in needed or model.retired_at is None or history.is_recent(model, block)
     }
     return replace(history, models=models)
-
-
-def _is_recent(model: Model, head: BlockNumber) -> bool:
-    return model.retired_at is not None and head < model.retired_at + KEPT_BLOCKS

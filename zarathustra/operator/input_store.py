@@ -34,6 +34,7 @@ class Market(Protocol):
     """Interface for reading a project's storage. Implemented by `chain.market.MarketReader`."""
 
     async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject: ...
+    async def scale_blocks(self, blocks: int) -> int: ...
 
 
 class InputStore:
@@ -48,7 +49,8 @@ class InputStore:
 
     async def fetch_pin_end(self, task: Task) -> PinEnd:
         """Return when the pins of a task's files expire."""
-        return compute_pin_end(self._chain_id, await self._market.fetch_stored_project(task.project_id), task)
+        project = await self._market.fetch_stored_project(task.project_id)
+        return compute_pin_end(self._chain_id, project, task, await self._market.scale_blocks(KEPT_BLOCKS))
 
     async def store(self, task: Task, assessment: Assessment, end: PinEnd) -> bool:
         """Copy a task's files to our node, and pin them until `end`. Return False if there was no room for pins.
@@ -107,6 +109,6 @@ async def _try_to_store(keep: Callable[..., Awaitable[None]], cid: Cid, assessme
             await _store_if_valid(keep, cid, assessment)
 
 
-def compute_pin_end(chain_id: int, project: StoredProject, task: Task) -> PinEnd:
+def compute_pin_end(chain_id: int, project: StoredProject, task: Task, kept_blocks: int = KEPT_BLOCKS) -> PinEnd:
     """Return when the pins of a task's files expire: a week after the project or the task, whichever ends later."""
-    return format_pin_name(chain_id, max(project.open_until, task.deadline) + KEPT_BLOCKS)
+    return format_pin_name(chain_id, max(project.open_until, task.deadline) + kept_blocks)

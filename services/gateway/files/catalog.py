@@ -7,7 +7,7 @@ storage again. A log that is missing or reorged can therefore delay a file, but 
 import asyncio
 import heapq
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, Protocol
 
 from services.gateway.files.checkpoint import Checkpoint, Checkpoints
@@ -25,7 +25,15 @@ from zarathustra.core import events
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Retry
 from zarathustra.core.project import Project
-from zarathustra.core.project_history import History, ProjectState, adopt_names, apply_event, apply_state, start_history
+from zarathustra.core.project_history import (
+    KEPT_BLOCKS,
+    History,
+    ProjectState,
+    adopt_names,
+    apply_event,
+    apply_state,
+    start_history,
+)
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import Address, BlockNumber, ProjectId, TaskId
@@ -89,7 +97,7 @@ class ChainCatalog:
         self._deployment = deployment
         self._market = MarketReader(rpc, deployment)
         self._events = EventCursor(rpc, deployment)
-        self._first_scan: FirstScan | None = FirstScan(rpc, deployment)
+        self._first_scan = None if rpc.keeps_all_logs else FirstScan(rpc, deployment)
         self._checkpoints = Checkpoints(store, deployment)
         self._finder = NameFinder(self._market, peers)
         self._log = get_logger(component="gateway")
@@ -102,6 +110,7 @@ class ChainCatalog:
         self._saved: Checkpoint | None = None
         self._next_audit = self._next_save = 0.0
         self._min_fees: dict[Address, int] = {}
+        self._kept_blocks = KEPT_BLOCKS
         self.head = BlockNumber(0)
         self.head_time_s = 0
         self.projects: Mapping[ProjectId, History] = {}
@@ -121,6 +130,7 @@ class ChainCatalog:
         """Read further blocks. A long history takes several calls, so that the caller can report that it is alive."""
         head = await fetch_head(self._rpc)
         await self._move_to(head)
+        self._kept_blocks = await self._market.scale_blocks(KEPT_BLOCKS)
         if self._first_scan is not None and not await self._first_scan.plan(head):
             return False
         if self._events.next <= head.number:
@@ -182,7 +192,10 @@ class ChainCatalog:
                 self._histories[fact.project_id] = start_history(fact.params)
             elif known is not None:
                 report = reports.get(fact.task_id, "") if isinstance(fact, events.SubmissionSettled) else ""
-                self._histories[fact.project_id] = apply_event(known, fact, block, report=report)
+                self._histories[fact.project_id] = apply_event(self._set_retention(known), fact, block, report=report)
+
+    def _set_retention(self, history: History) -> History:
+        return history if history.kept_blocks == self._kept_blocks else replace(history, kept_blocks=self._kept_blocks)
 
     async def _read_states(self, head: Header) -> None:
         reader = StateReader(self._rpc, self._deployment, head)
@@ -236,6 +249,7 @@ class ChainCatalog:
     async def _publish(self, head: Header) -> None:
         for token in {history.params.token for history in self._histories.values()} - self._min_fees.keys():
             self._min_fees[token] = await self._market.fetch_min_fee(token)
+        self._histories = {one: self._set_retention(history) for one, history in self._histories.items()}
         self.projects, self.head, self.head_time_s = dict(self._histories), head.number, head.timestamp_s
         self.unknown = sum(one.state.ended_at is None and self._lacks_cid(key) for key, one in self._searches.items())
 

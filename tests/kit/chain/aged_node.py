@@ -15,11 +15,12 @@ class AgedRpc(Rpc):
     Logs before block `oldest` are silently omitted. A change of `fork` gives all blocks other hashes.
     """
 
-    def __init__(self, inner: Rpc, head: int, *, oldest: int = 0, fork: int = 0) -> None:
+    def __init__(self, inner: Rpc, head: int, *, oldest: int = 0, fork: int = 0, block_seconds: float = 12) -> None:
         self.calls = 0
         self.scanned = 0  # blocks in all log queries
         self._oldest = oldest
         self._fork = fork
+        self._block_seconds = block_seconds
         self._inner = inner
         self._head = head
 
@@ -34,7 +35,8 @@ class AgedRpc(Rpc):
                 "hash": f"0x{self._fork:032x}{number + 1:032x}",
                 "parentHash": f"0x{self._fork:032x}{number:032x}",
             }
-            return {"number": hex(number), "timestamp": hex(12 * number), "logsBloom": FOREIGN_BLOOM, **hashes, **FEES}
+            time = hex(int(self._block_seconds * number))
+            return {"number": hex(number), "timestamp": time, "logsBloom": FOREIGN_BLOOM, **hashes, **FEES}
         if method == "eth_blockNumber":
             return hex(self._head)
         if method == "eth_getLogs":

@@ -47,6 +47,7 @@ class Pinner:
         fetch_project: FetchProject,
         chain_id: int,
         probe_store: Callable[[], Awaitable[None]],
+        kept_blocks: int = KEPT_BLOCKS,
     ) -> None:
         """`probe_store` must raise Retry if the store is unreachable."""
         self._events = events
@@ -56,6 +57,7 @@ class Pinner:
         self._fetch_project = fetch_project
         self._chain_id = chain_id
         self._probe_store = probe_store
+        self._kept_blocks = kept_blocks
         self._first = 0  # of the next scan
         self._gap: int | None = None  # the first block that was skipped because the node lacked its logs
         self._done: set[Reveal] = set()  # bounded, as each entry costs a bond or a transaction
@@ -88,7 +90,7 @@ class Pinner:
             await self._pin(reveal)
         if self._gap is not None and self._passes % GAP_PASSES == 0:
             self._first, self._gap = self._gap, None
-        self._events.move_to(max(self._first, head - KEPT_BLOCKS))
+        self._events.move_to(max(self._first, head - self._kept_blocks))
         while self._events.next <= head:
             self._runtime.note_turn("pins")
             await self._pin_next_range(head)
@@ -127,7 +129,7 @@ class Pinner:
                 await self._writer.pin(cid, max_bytes=MAX_METADATA_BYTES)
             else:
                 project = await self._fetch_project(project_id)
-                await self._writer.pin(cid, end=format_pin_name(self._chain_id, project.open_until + KEPT_BLOCKS))
+                await self._writer.pin(cid, end=format_pin_name(self._chain_id, project.open_until + self._kept_blocks))
         except Invalid:
             pass  # not a CID, or too large
         except Retry:

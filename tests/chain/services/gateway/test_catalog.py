@@ -8,6 +8,7 @@ import pytest
 from devnet.parts.anvil import Anvil
 from services.gateway.files import catalog as catalog_module
 from services.gateway.files.catalog import ChainCatalog
+from tests.kit.chain.aged_node import AgedRpc
 from tests.kit.chain.anvil import mine, reorganise
 from tests.kit.chain.holdout import DIGEST, GUARANTEED, open_competition
 from tests.kit.chain.hooked_rpc import HookedRpc
@@ -16,8 +17,12 @@ from tests.kit.chain.pruned_node import Pruning, serve_pruned
 from tests.kit.gateway_files import FakePeers, MemoryBlocks
 from tests.kit.waiting import until
 from zarathustra.chain.events.window import OVERLAP_BLOCKS
+from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
 from zarathustra.core.errors import Retry
+from zarathustra.core.retention import Tier
+from zarathustra.operator.input_store import InputStore
+from zarathustra.store.pin_names import format_pin_name
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -127,3 +132,24 @@ async def test_node_that_is_behind_the_checkpoint_removes_no_project(market: Tes
         with pytest.raises(Retry, match="behind"):
             await catalog.refresh()
     assert project_id in catalog.projects
+
+
+async def test_retention_lasts_as_many_days_with_four_second_blocks(market: TestMarket) -> None:
+    project_id, store, day = await market.owner_market.create_project(make_params()), MemoryBlocks(), 21_600
+    task = await market.open_task()
+    await market.certify(Verdict())
+    for cid, verdict in (("bafkloser", Verdict()), ("bafkwinner", IMPROVED)):
+        await market.commit_and_reveal(project_id, cid)
+        await market.certify(verdict)
+    await market.owner_market.close_project(project_id)
+    await start(market, store, AgedRpc(market.rpc, 1_000))  # its checkpoint counts twelve seconds, as in release 0.6.0
+
+    rpc = AgedRpc(market.rpc, 1_001, block_seconds=4)
+    history = (await start(market, store, rpc)).projects[project_id]
+    assert [history.list_recent(days * day) for days in (28, 29)] == [[1], []]
+    assert [history.list_tiers(days * day)[0] for days in (28, 29)] == [Tier.ACTIVE, Tier.ARCHIVE]
+    reader, chain_id = MarketReader(rpc, market.deployment), market.deployment.chain_id
+    end = await InputStore(market.artefacts, reader, chain_id).fetch_pin_end(task)
+    assert end == format_pin_name(
+        chain_id, max(task.deadline, (await reader.fetch_stored_project(project_id)).open_until) + 7 * day
+    )

@@ -87,7 +87,7 @@ async def test_released_test_set_is_pinned_past_the_project_end_even_if_uploaded
         assert [await site.post("test-set", test_set) for _ in range(2)] == [(201, {"cid": cid})] * 2
         pins = (await site.ask_store("pin/ls?type=recursive&names=true"))["Keys"]
     assert pins[cid]["Name"] == format_pin_name(
-        market.deployment.chain_id, make_prize_params().open_until + KEPT_BLOCKS
+        market.deployment.chain_id, make_prize_params().open_until + await market.reader.scale_blocks(KEPT_BLOCKS)
     )
 
 

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from itertools import pairwise
 from typing import Final
 
 from sqlalchemy import select, true
@@ -12,9 +13,12 @@ from services.portal.projection.views import to_time
 
 SLOT_SECONDS: Final = 12.0  # Ethereum's block time, assumed until the portal has measured one
 MAX_SECONDS: Final = 100 * 365 * 86_400  # an owner can choose a block so far away that no datetime holds it
+RECENT_EVENTS: Final = 64
+MIN_SPAN_BLOCKS: Final = 32  # timestamps are whole seconds, so a shorter span is too imprecise
 
 _EVENTS: Final = select(facts).where(facts.c.block_number.is_not(None), facts.c.is_live)
 _FIRST: Final = _EVENTS.order_by(facts.c.sequence).limit(1).subquery()
+_RECENT: Final = _EVENTS.with_only_columns(facts.c.block_number, facts.c.time_ms).order_by(facts.c.sequence.desc())
 _BLOCKS: Final = select(state.c.block_number, state.c.block_ms, _FIRST.c.block_number, _FIRST.c.time_ms).join_from(
     state, _FIRST, true(), isouter=True
 )
@@ -22,7 +26,7 @@ _BLOCKS: Final = select(state.c.block_number, state.c.block_ms, _FIRST.c.block_n
 
 @dataclass(frozen=True)
 class ChainClock:
-    """The newest block, its time, and the average block time. The first two are None until a block is indexed."""
+    """The newest block, its time, and the usual block time. The first two are None until a block is indexed."""
 
     block: int | None = None
     block_at: datetime | None = None
@@ -37,10 +41,17 @@ class ChainClock:
 
 
 async def read_clock(connection: AsyncConnection) -> ChainClock:
-    """Load the newest block, and the average block time since the first indexed event."""
+    """Load the newest block, and measure the block time between indexed events.
+
+    The fastest span counts, because the others may include an outage, which would make every period look longer.
+    """
     block, block_ms, first_block, first_ms = (await connection.execute(_BLOCKS)).one()
     if block is None or block_ms is None:
         return ChainClock()
     if first_block is None or first_block >= block or first_ms >= block_ms:
         return ChainClock(block, to_time(block_ms))
-    return ChainClock(block, to_time(block_ms), (block_ms - first_ms) / 1_000 / (block - first_block))
+    times = dict((await connection.execute(_RECENT.limit(RECENT_EVENTS))).all())
+    times |= {first_block: first_ms, block: block_ms}
+    spans = [(start, end) for start, end in pairwise(sorted(times)) if end - start >= MIN_SPAN_BLOCKS]
+    intervals_ms = [(times[end] - times[start]) / (end - start) for start, end in ((first_block, block), *spans)]
+    return ChainClock(block, to_time(block_ms), min(ms for ms in intervals_ms if ms > 0) / 1_000)

@@ -20,12 +20,13 @@ from services.portal.projection.database import Database, empty_database, open_d
 from services.portal.projection.fold import TakenMessage, fold_message, store_tip
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_account
+from services.portal.projection.reads.clock import MIN_SPAN_BLOCKS, read_clock
 from services.portal.projection.reads.conduct import read_conduct
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import list_public_standings
 from services.portal.projection.reads.story import find_newest, find_verdict, list_changes, read_story
 from services.portal.projection.stages import KEPT_BLOCKS
-from services.portal.projection.tables import METADATA, PREFIX, facts, files, stages
+from services.portal.projection.tables import METADATA, PREFIX, facts, files, stages, state
 from services.portal.rebuild import rebuild
 from services.portal.schemas import Page
 from services.portal.settings import Settings
@@ -538,3 +539,16 @@ async def test_rebuild_runs_while_a_service_holds_the_http_port(tmp_path: Path) 
         await run_until_stopped("portal", settings, rebuild)
     async with open_database(url) as opened:
         assert not any((await read_answers(opened)).values())
+
+
+async def test_outage_does_not_lengthen_the_block_time(tmp_path: Path) -> None:
+    chain = MarketChain()
+    chain.mine(*publish())
+    for _ in range(MIN_SPAN_BLOCKS):
+        chain.mine([])
+    chain.mine([events.ToppedUp(ProjectId(1), Wei(7), Wei(0))])
+    async with open_database(f"sqlite:///{tmp_path}/a") as database:
+        await take(database, chain.records)
+        async with database.write() as connection:
+            await connection.execute(state.update().values(block_number=1_000, block_ms=4 * 10**12))
+            assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK

@@ -14,6 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, validate_length
 
 DAY_MS: Final = 86_400_000
+COMPACTED_SEGMENT_MS: Final = 4 * 3_600_000
 NO_LIMIT: Final = -1  # Kafka's value for unlimited retention
 Positive = Annotated[int, Meta(ge=1)]
 Text = Annotated[str, Meta(min_length=1)]
@@ -172,6 +173,9 @@ def _plan_topic(name: str, spec: StorageSpec, numbers: ProfileSpec) -> TopicPlan
         "message.timestamp.type": "LogAppendTime",
         "min.insync.replicas": str(numbers.min_insync_replicas),
     }
+    if spec.cleanup is Cleanup.COMPACT:
+        # Kafka never compacts the newest segment. By default, each start would read up to a week of checkpoints.
+        configs["segment.ms"] = str(COMPACTED_SEGMENT_MS)
     return TopicPlan(name, spec.partitions or numbers.partitions, numbers.replication, configs)
 
 

@@ -14,7 +14,7 @@ PACKING: Final = "compression.type"
 AS_SENT: Final = frozenset({"producer", "uncompressed"})
 
 _FOR_DELETION: Final = frozenset({"retention.ms", "retention.bytes"})  # irrelevant for a compacted topic
-_FOR_NEW: Final = "message.timestamp.type"  # differs on topics created by 0.1.0, which must keep working
+_FOR_NEW: Final = frozenset({"message.timestamp.type", "segment.ms"})  # topics of earlier releases must keep working
 _AT_LEAST: Final = frozenset({"min.insync.replicas", *_FOR_DELETION})  # 0.1.0 kept certificates forever
 
 
@@ -54,7 +54,7 @@ def _satisfies_plan(plan: TopicPlan, name: str, value: str) -> bool:
     planned = plan.configs[name]
     if name == PACKING:
         return value in AS_SENT
-    if name == _FOR_NEW:
+    if name in _FOR_NEW:
         return True
     if name in _FOR_DELETION and plan.configs["cleanup.policy"] == Cleanup.COMPACT:
         return True

@@ -41,6 +41,7 @@ def test_differing_setting_is_reported_with_the_expected_value(name: str, value:
         (PLANS[Topic.CERTIFICATES], "retention.ms", "-1"),  # also as in 0.1.0
         (COMPACTED, "retention.bytes", "1073741824"),  # retention does not apply to compacted topics
         (COMPACTED, "retention.ms", "604800000"),
+        (COMPACTED, "segment.ms", "604800000"),  # as in 0.6.0
     ],
 )
 def test_equally_acceptable_value_is_not_reported(plan: TopicPlan, name: str, value: str) -> None:

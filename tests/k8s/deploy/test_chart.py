@@ -392,3 +392,14 @@ def test_chart_version_matches_the_project_version() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert (chart["version"], chart["appVersion"]) == (project.replace(".dev", "-dev"), project)
+
+
+@pytest.mark.parametrize(
+    ("service", "has_signer", "warns"),
+    [("validator", False, True), ("validator", True, False), ("performer", False, False)],
+)
+def test_notes_warn_of_autoscaled_validators_without_a_signer(service: str, has_signer: bool, warns: bool) -> None:
+    files = (OPERATOR, CHART / "ci" / "signer.yaml") if has_signer else (OPERATOR,)
+    scaled = f'--set-json=services.{service}.autoscaling={{"by": "cpu", "target": 80, "max": 4}}'
+    printed = run_helm("install", "net", CHART, "--dry-run=client", scaled, *(f"--values={file}" for file in files))
+    assert ("only stand by" in printed.partition("\nNOTES:")[2]) == warns

@@ -5,9 +5,9 @@ is dropped, and on contracts 0.1.0 its model is already public by then. Clients 
 The result can change: earlier submissions may win first, and the owner can add funds.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from zarathustra.core.project import ProjectStatus
+from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Wei
 
 # Why a project does not accept submissions, by status.
@@ -34,6 +34,14 @@ class Offer:
     budget: Wei
     max_reward: Wei
     fee: Wei
+    best_reward: Wei | None = None  # what a perfect model earns, if that is known
+
+    def limit_to(self, headroom: int | None, *, min_gain: int, rule: RewardRule, rate: int) -> "Offer":
+        """Return the offer for a champion that a perfect model beats by `headroom`, which is None if it is unknown."""
+        if headroom is None:
+            return self
+        reward = self.max_reward if rule is RewardRule.FIXED else min(rate * headroom, self.max_reward)
+        return replace(self, best_reward=Wei(reward if headroom >= min_gain else 0))
 
     @property
     def is_open(self) -> bool:
@@ -51,12 +59,14 @@ class Offer:
             return "the pool cannot pay one more reward"
         if self.budget < self.fee:
             return "the budget cannot pay one more evaluation"
+        if self.best_reward == 0:
+            return "the champion is so good that no model can be better by as much as the project asks for"
         return ""
 
     @property
     def reward(self) -> Wei:
         """The maximum reward that a new submission can win."""
-        return Wei(0) if self.obstacle else self.max_reward
+        return Wei(0) if self.obstacle else self.best_reward or self.max_reward
 
     @property
     def winners(self) -> int:

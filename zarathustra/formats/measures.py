@@ -63,6 +63,7 @@ class Measure:
     is_plain_gain: bool = False  # every improvement counts, without a margin for luck
     is_predictions: bool = False  # entries are files of predictions, and the training rows have dummy targets
     offset: float = 0.0
+    is_best_assumed: bool = False  # `best` is only what the owner expects of a perfect model
 
     @property
     def entry(self) -> EntryTraits:
@@ -83,6 +84,15 @@ class Measure:
     def to_value(self, score: int) -> float:
         """Convert an on-chain score to the metric's usual value."""
         return self.factor * score / ONE + self.offset
+
+    def find_headroom(self, score: int, min_gain: int = 0) -> int | None:
+        """Return a perfect model's gain over a score; None if there is no limit, or the owner's has proved wrong.
+
+        An assumed limit never rules out a win, so the result is then at least `min_gain`.
+        """
+        if self.best is None or (self.is_best_assumed and score > self.best):
+            return None
+        return max(self.best - score, min_gain if self.is_best_assumed else 0)
 
     def format_value(self, score: int) -> str:
         """Format an on-chain score as the metric's usual value, without its name."""
@@ -166,11 +176,12 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
 
 
 def _describe_code(raw: bytes) -> Measure:
-    code = parse_python_evaluator(raw, EXACT)
+    code = parse_python_evaluator(raw, EXACT, is_extended=True)  # the widest rules, as the architecture is unknown
     words = "computed by the owner's Python code: see the evaluator"
     measure = Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
     if own := find_score_scale(raw):
-        return replace(measure, best=0, name=own.name, factor=-1 / own.scale, offset=own.best)
+        scaled = replace(measure, name=own.name, factor=-1 / own.scale, offset=own.best)
+        return replace(scaled, best=0, is_best_assumed=code.loss_range is None)
     return measure if code.loss_range is None else replace(measure, best=0, name="loss", factor=-1.0)
 
 

@@ -7,7 +7,7 @@ from typing import Literal, Self, TypeAlias, TypedDict, Unpack
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
-from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
 from zarathustra.formats.evaluators.holdout import Holdout, find_holdout  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
@@ -20,7 +20,7 @@ from zarathustra.formats.open_architecture import (
     parse_open_architecture,
 )
 from zarathustra.formats.preprocessing import PredictionFiles, Preprocessing, list_attachments, parse_preprocessing
-from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_python_evaluator  # noqa: TID251
+from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_project_evaluator  # noqa: TID251
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import load_evaluator
 
@@ -79,7 +79,7 @@ class ProjectSpec:
         """Whether the architecture is an owner's torch module, whose entries are state dicts (`architecture/4`)."""
         with suppress(Invalid):
             document = parse_object(self.get_file("architecture"), max_bytes=MAX_ARCHITECTURE_BYTES)
-            return document.get("format") == "architecture/4"
+            return document.get("format") == ARCHITECTURE_4
         return False
 
     @property
@@ -135,7 +135,7 @@ class ProjectSpec:
     @cached_property
     def python_evaluator(self) -> PythonEvaluator:
         """The settings of a Python evaluator, whose code does not run here. Raises Invalid for a declarative one."""
-        return parse_python_evaluator(self.get_file("evaluator"), self.architecture.engine)
+        return parse_project_evaluator(self.architecture, self.get_file("evaluator"))
 
     @cached_property
     def preprocessing(self) -> Preprocessing | None:
@@ -168,3 +168,8 @@ class ProjectSpec:
         with suppress(Invalid):
             return self.preprocessing
         return None
+
+
+def count_parameters(architecture: Architecture) -> int:
+    """Return the number of parameters to show. The constants in the graph of an owner's module do not count."""
+    return sum(one.size for one in architecture.weights) or architecture.parameters

@@ -8,7 +8,7 @@ from typing import Final
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
 from zarathustra.core.formatting.competitions import describe_keeper
-from zarathustra.core.formatting.dates import format_date, format_duration
+from zarathustra.core.formatting.dates import format_blocks, format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats import entry_traits
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
@@ -114,6 +114,23 @@ Columns for a group number or a row weight are not inputs; the script removes th
 
 `dry-run` and `submit` also take ONNX, LightGBM, XGBoost and CatBoost files as they are. In the script, `project.save`
 takes those, scikit-learn pipelines and torch modules. Each conversion is checked against your original model."""
+
+MODULE_FOLDER: Final = """\
+The model is the owner's torch module, and you submit a plain state dict for it. The script continues from the champion,
+and writes `{model}` next to itself. To write your own, use these calls in the folder:
+
+| call | result |
+| --- | --- |
+| `zarathustra.load_module(".")` | the champion as an equivalent trainable module, without any of the owner's code |
+| `zarathustra.load_champion(module, ".")` | loads the champion into an instance of the owner's class |
+| `zarathustra.generate_data(".", 10_000)` | fresh training data from the sandbox, if the evaluator has `generate` |
+
+If the owner published them, `model.py` has that class, and `sample.safetensors` has some training data.
+**Importing `model.py` or `evaluator.py` runs the owner's code outside the sandbox.** Read them first."""
+
+ADMISSION: Final = """\
+This network is private, so send the address to its administrator, who runs
+`zarathustra network admit FOLDER YOUR_ADDRESS`. That gives you play money for gas and for the bond of {bond}."""
 
 STEPS: Final = """\
 {folder}
@@ -255,6 +272,8 @@ class Brief:
     wheel_url: str = ""  # of a portal's client wheel
     is_private: bool = False  # whether the network is
     released_by: str = ""  # the URL of the relayer that keeps the test set
+    has_own_module: bool = False  # whether entries are state dicts of the owner's torch module
+    block_seconds: float = 12.0
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -281,12 +300,14 @@ class Brief:
 def write_brief(brief: Brief) -> bytes:
     """Render `brief.md`, the Markdown page that explains a project's rules and how to submit a model."""
     won = "prize" if brief.is_competition else "reward"
+    period = format_blocks(brief.dispute_blocks, brief.block_seconds)
     paid = (
-        f"The {won} is credited {brief.dispute_blocks:,} blocks after the verdict, which anyone may dispute until "
+        f"The {won} is credited {period} after the verdict, which anyone may dispute until "
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
-    extra = "train" if is_table and not brief.guide else "torch" if brief.ceilings else "evaluation"
+    needs_torch = brief.ceilings is not None or brief.has_own_module
+    extra = "train" if is_table and not brief.guide else "torch" if needs_torch else "evaluation"
     page = (PAGE if brief.is_class else PAGE + WITHDRAWAL).format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -368,8 +389,9 @@ def _write_payouts(prize: Prize) -> str:
 
 
 def _write_submission(brief: Brief) -> dict[str, str]:
+    folder = MODULE_FOLDER if brief.has_own_module else OPEN_FOLDER if brief.ceilings else FIXED_FOLDER
     steps = STEPS.format(
-        folder=(OPEN_FOLDER if brief.ceilings else FIXED_FOLDER).format(model=MODEL),
+        folder=folder.format(model=MODEL),
         project_id=brief.project_id,
         model=MODEL,
         bond=brief.bond,
@@ -377,9 +399,8 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         worse_tolerance=brief.worse_tolerance,
         fee=brief.fee,
     )
-    account = ACCOUNT.format(
-        source=brief.network_source, funds=f"Send it {brief.bond} for the bond, and a little ETH for gas."
-    )
+    funds = ADMISSION if brief.is_private else "Send it {bond} for the bond, and a little ETH for gas."
+    account = ACCOUNT.format(source=brief.network_source, funds=funds.format(bond=brief.bond))
     return {"rules": RULES, "account": account, "steps": steps}
 
 

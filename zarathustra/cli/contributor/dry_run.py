@@ -9,7 +9,7 @@ from zarathustra.cli.contributor.checking import ModelFile, model_argument, prep
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
-from zarathustra.core.formatting.amounts import ETH, Token, format_score
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.files.user_files import write_file
@@ -19,6 +19,7 @@ from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.competitions.score_values import add_values
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE
 
 
 @click.command("dry-run")
@@ -45,16 +46,17 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
     if save is not None:
         write_file(save, content)
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial), **steps.document}
+    scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
     if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
-        scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
         document |= add_values(scores, terms.measure)
         rows = describe_trial(trial, terms.token)
         rows |= {} if terms.competition.phase.is_over else {terms.label: terms.describe()}
         if not terms.project.max_reward:
             rows = {name: text for name, text in rows.items() if name not in ("outcome", "reward")}
     else:
-        rows = describe_trial(trial)
+        document |= add_values(scores, trial.measure) if trial.measure and trial.outcome in SCORED else {}
+        rows = describe_trial(trial, read(network, lambda reader: reader.tokens.fetch(trial.token)))
     rows |= {"score": model.check.describe()} if model.check else {}
     rows |= {"size": trial.usage.describe()} if trial.usage and model.usage else {}
     indent = max(map(len, rows)) + 2
@@ -71,16 +73,26 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
     rows = {"outcome now": f"{trial.outcome.name}: {verdict}"}
     if trial.outcome not in SCORED:
         return {**rows, "reason": f"{trial.reason.code}: {trial.reason.long}"} if trial.reason else rows
-    is_public = trial.scored_on is ScoredOn.PUBLIC_ROWS
+    is_public, measure = trial.scored_on is ScoredOn.PUBLIC_ROWS, trial.measure or UNKNOWN_MEASURE
+    low, high = map(measure.format_gain, (trial.gain_lower_bound, trial.gain_upper_bound))
     return {
         **rows,
         "scored on": "the project's public rows, which you may have trained on" if is_public else "generated samples",
-        "champion": format_score(trial.champion_score),
-        "challenger": format_score(trial.challenger_score),
-        "gain between": f"{format_score(trial.gain_lower_bound)} and {format_score(trial.gain_upper_bound)}",
-        "gain needed": f"{format_score(trial.min_gain)}, in {trial.rounds} rounds with a new seed",
+        "champion": measure.format_score(trial.champion_score),
+        "challenger": measure.format_score(trial.challenger_score),
+        "gain between": f"{low} and {high}",
+        "gain needed": f"{measure.format_gain(trial.min_gain)}, in {trial.rounds} rounds with a new seed",
         "chance": f"about {trial.promotion_chance:.0%} to be promoted, estimated from {trial.drawings} seeds",
+        **_describe_reward(trial, token),
+        **({"warning": " ".join(trial.warnings)} if trial.warnings else {}),
     }
+
+
+def _describe_reward(trial: Trial, token: Token) -> dict[str, str]:
+    if not trial.best_reward:
+        return {}
+    own = token.format(trial.reward) if trial.reward else "none"
+    return {"reward": f"{own} with these scores; a perfect model earns up to {token.format(trial.best_reward)} now"}
 
 
 def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:

@@ -1,6 +1,7 @@
 """`zarathustra submission quote`, `show` and `watch`: the cost and progress of submissions."""
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from datetime import timedelta
 from itertools import zip_longest
 from typing import Final
@@ -44,7 +45,7 @@ from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import describe_progress
-from zarathustra.sdk.projects.quotes import EntryQuote, quote_submission
+from zarathustra.sdk.projects.quotes import EntryQuote, fetch_best_offer, quote_submission
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 
@@ -70,12 +71,9 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
         await print_engine_warning(reader, ProjectId(project_id))
         project = await reader.market.fetch_project(ProjectId(project_id))
         found = await quote_submission(reader, address, ProjectId(project_id))
-        return (
-            found,
-            project,
-            await reader.tokens.fetch(found.token),
-            await fetch_measure(reader, ProjectId(project_id)),
-        )
+        measure = await fetch_measure(reader, ProjectId(project_id))
+        offer = await fetch_best_offer(reader, ProjectId(project_id), measure)
+        return replace(found, offer=offer), project, await reader.tokens.fetch(found.token), measure
 
     found, project, token, measure = read(network, fetch_quote)
     params = project.params

@@ -27,7 +27,6 @@ from zarathustra.cli.output import WIDTH
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
-from zarathustra.core.formatting.amounts import format_score
 from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
@@ -111,10 +110,11 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         _show_competition(found, found.competition, measure, claims, luck)
     else:
         periods = read(network, lambda reader: _describe_periods(reader, found))
-        _echo_project(found, _describe_continuous(found, measure) | periods)
+        details = read(network, lambda reader: _describe_continuous(reader, found, measure))
+        _echo_project(found, details | periods)
         click.echo()
         names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
-        echo_table(names, [_describe_submission(one) for one in found.submissions])
+        echo_table(names, [_describe_submission(one, measure) for one in found.submissions])
 
 
 def _show_competition(
@@ -158,6 +158,8 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
 @network_option
 def watch(network: Network, project_id: int, until_open: bool, timeout: float | None, as_json: bool) -> None:
     """Print each change to a project until it is closed or its competition is over."""
+    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
     ends |= {ProjectStatus.OPEN} if until_open else set()
 
@@ -166,9 +168,10 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
             project = ProjectId(project_id)
             return await reader.market.fetch_project(project), await reader.holdout.fetch_competition(project)
 
+        measure = await fetch_measure(reader, ProjectId(project_id))
         return await follow(
             fetch_state,
-            describe=lambda found: _describe_change(*found),
+            describe=lambda found: _describe_change(*found, measure),
             is_done=lambda found: found[0].status in ends or found[1].phase.is_over,
             seconds=timeout,
             as_json=as_json,
@@ -190,11 +193,11 @@ async def _fetch_luck(reader: Reader, project_id: ProjectId) -> str:
     return await describe_luck(reader, project_id, await fetch_measure(reader, project_id))
 
 
-def _describe_change(found: Project, competition: Competition) -> str:
+def _describe_change(found: Project, competition: Competition, measure: "Measure") -> str:
     if competition.deadline:
         claims = f", {competition.claims} claims" if found.params.max_reward else ""
         return f"{found.status.name}, {describe_progress(found, competition)}{claims}"
-    champion = f"champion {found.champion_index} at {format_score(found.champion_score)}"
+    champion = f"champion {found.champion_index} with {_format_champion(found, measure)}"
     return f"{found.status.name}, {champion}, {found.submission_count - 1} submissions"
 
 
@@ -218,7 +221,6 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
         "budget left": found.format_amount(project.budget_free),
         **({} if found.covered is None or found.competition else {"enough for": f"{found.covered} more submissions"}),
         "bond / fee": f"{found.format_amount(params.bond)} / {found.format_amount(params.fee)}",
-        **({} if found.competition else _describe_rules(found)),
         "architecture": params.architecture_cid,
         "evaluator": params.evaluator_cid,
         "baseline file": params.parameters_cid,
@@ -234,14 +236,26 @@ def _describe_updates(found: Listing) -> dict[str, str]:
     return {label: text for label, text in rows.items() if text}
 
 
-def _describe_continuous(found: Listing, measure: "Measure") -> dict[str, str]:
+async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure") -> dict[str, str]:
+    from zarathustra.sdk.projects.quotes import fetch_best_offer  # loads numpy
+
     project, params = found.project, found.project.params
+    offer = await fetch_best_offer(reader, found.project_id, measure)
+    reward = f"up to {found.format_amount(offer.reward)} ({params.reward_rule.name})"
     is_public = measure.data_cid is not None and found.gate is None
     return {
         **({"test data": "public rows: contributors can download them, and may overfit"} if is_public else {}),
-        "champion": f"submission {project.champion_index}, score {format_score(project.champion_score)}",
-        "reward": f"up to {found.format_amount(params.max_reward)} ({params.reward_rule.name})",
+        "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
+        "reward": f"none now: {offer.obstacle}" if offer.obstacle else reward,
+        "gain needed": measure.format_gain(params.min_gain),
+        "rounds": str(params.rounds),
     }
+
+
+def _format_champion(project: Project, measure: "Measure") -> str:
+    """Format the champion's score. Without a verdict on the baseline it is 0, which would look like a perfect loss."""
+    is_scored = project.status not in (ProjectStatus.BASELINE, ProjectStatus.CANCELLED)
+    return measure.format_score(project.champion_score) if is_scored else "no score"
 
 
 async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
@@ -256,30 +270,30 @@ async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
     return rows
 
 
-def _describe_rules(found: Listing) -> dict[str, object]:
-    params = found.project.params
-    return {"gain needed": format_score(params.min_gain), "rounds": params.rounds}
-
-
 async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:
-    project = found.project
+    from zarathustra.sdk.projects.quotes import fetch_best_offer
+    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+
+    project, measure = found.project, await fetch_measure(reader, found.project_id)
     title = found.metadata.title if found.metadata else NO_VALUE
-    status, score = project.status.name, format_score(project.champion_score)
+    status, score, reward = project.status.name, _format_champion(project, measure), project.params.max_reward
     if found.competition:
         from zarathustra.cli.owner.competition_view import format_best_score
-        from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
         is_ranked = found.competition.is_released and not project.params.max_reward
         status = "RANKED" if is_ranked else found.competition.phase.name
-        score = format_best_score(found, await fetch_measure(reader, found.project_id))
-    return found.project_id, title, status, score, found.format_amount(project.params.max_reward), found.entries
+        score = format_best_score(found, measure)
+    elif project.status is not ProjectStatus.BASELINE:
+        reward = (await fetch_best_offer(reader, found.project_id, measure)).reward
+    return found.project_id, title, status, score, found.format_amount(reward), found.entries
 
 
-def _describe_submission(entry: Entry) -> tuple[object, ...]:
+def _describe_submission(entry: Entry, measure: "Measure") -> tuple[object, ...]:
     submission = entry.submission
     outcome = submission.outcome.name if submission.status is SubmissionStatus.FINAL else NO_VALUE
     if entry.index == BASELINE_INDEX:
         outcome = "baseline"
-    scores = (submission.champion_score, submission.challenger_score, submission.gain_lower_bound)
-    texts = map(format_score, scores) if submission.outcome in SCORED else (NO_VALUE,) * len(scores)
+    scores = map(measure.format_value, (submission.champion_score, submission.challenger_score))
+    gain = measure.format_gain(submission.gain_lower_bound)
+    texts = (*scores, gain) if submission.outcome in SCORED else (NO_VALUE,) * 3
     return entry.index, submission.status.name, outcome, *texts

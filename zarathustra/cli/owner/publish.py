@@ -97,7 +97,10 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     if not payment.is_begun:
         with showing_progress("scoring the baseline, locally"):
             missing = read(
-                network, lambda reader: validate_unpaid(reader, address, project, with_scoring_progress(open_jailed))
+                network,
+                lambda reader: validate_unpaid(
+                    reader, address, project, with_scoring_progress(open_jailed), notify=print_warning
+                ),
             )
         if missing is not None:
             steps.add("not tried", f"the evaluator: {missing.long}", not_tried=missing.code)

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from zarathustra.core.types import MAX_SCORE_MICRO
-from zarathustra.formats.measures import Measure
+from zarathustra.formats.measures import MAX_DIGITS, Measure
 from zarathustra.relaying.responses import BoardRow, RankingRow
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE
 from zarathustra.wire.json_view import to_json_value
@@ -28,7 +28,8 @@ def to_value(measure: Measure, score: int | None) -> float | None:
     """Return a score in the metric's own unit, with as many digits as it has on chain. None if either is unknown."""
     if score is None or measure is UNKNOWN_MEASURE or abs(score) > MAX_SCORE_MICRO:
         return None
-    return float(f"{measure.to_value(score):.{len(str(abs(score))) + 1}g}")
+    digits = MAX_DIGITS if measure.offset else len(str(abs(score))) + 1
+    return float(f"{measure.to_value(score):.{digits}g}")
 
 
 def add_values(document: object, measure: Measure) -> Any:

@@ -11,7 +11,8 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.rows import format_rows
-from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.offers import Offer
+from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
@@ -27,13 +28,14 @@ from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_artefacts
-from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.projects.quotes import compute_reward, fetch_best_offer
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_test_set
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -74,9 +76,11 @@ class Trial:
         promotion_chance: The estimated probability that the model becomes the champion, over all random seeds.
         drawings: The number of seeds that this estimate is based on.
         measure: The metric, which converts the scores to its own unit.
-        reward: What the model earns in a competition, if it was registered in time and its claim is the best.
+        reward: What the model earns with these scores. In a competition, its claim must also be timely and the best.
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
+        best_reward: What a perfect model would earn now in a continuous project.
+        warnings: Sentences on clipped losses, and on why the project cannot pay now.
     """
 
     outcome: Outcome
@@ -95,6 +99,8 @@ class Trial:
     token: Address = ZERO_ADDRESS  # of the reward
     usage: Usage | None = None  # in an open-architecture project
     late_place: LatePlace | None = None
+    best_reward: Wei | None = None
+    warnings: tuple[str, ...] = ()
 
     def __repr__(self) -> str:
         if self.outcome in FAILURES.values():
@@ -109,7 +115,7 @@ class Trial:
             rows["ranking"] = str(self.late_place)
         if self.drawings:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
-        return format_rows(rows)
+        return format_rows(rows | ({"warning": " ".join(self.warnings)} if self.warnings else {}))
 
     @property
     def is_promoted(self) -> bool:
@@ -132,15 +138,36 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     if artefacts.spec.is_competition:
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
-        async with Scorer() as scorer:
-            result, pairs = await repeat_evaluation(scorer.score, request, await scorer.start(request.architecture))
-        level = find_level(request.evaluator) if pairs else None
-        trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
-        trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
+        trial = await _try_against_champion(project, artefacts, request)
+        if trial.outcome in SCORED:
+            trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
         return trial
     usage = measure_usage(architecture, parameters) if isinstance(architecture, OpenArchitecture) else None
     return replace(trial, measure=artefacts.spec.measure, usage=usage)
+
+
+async def _try_against_champion(project: Project, artefacts: Artefacts, request: EvaluateRequest) -> Trial:
+    jobs: list[ScoringJob] = []  # the challenger is scored last
+    async with Scorer() as scorer:
+
+        async def record_job(job: ScoringJob) -> ModelRun:
+            jobs.append(job)
+            return await scorer.score(job)
+
+        result, pairs = await repeat_evaluation(record_job, request, await scorer.start(request.architecture))
+        warnings = await describe_clipping(scorer.score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
+    level = find_level(request.evaluator) if pairs else None
+    trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
+    return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)
+
+
+def _add_rewards(trial: Trial, project: Project, offer: Offer) -> Trial:
+    can_pay = not replace(offer, best_reward=None).obstacle
+    reward = compute_reward(project.params, trial.gain_lower_bound) if can_pay else Wei(0)
+    best = max(reward, offer.reward)  # on this seed, the champion may have scored worse than on chain
+    warnings = trial.warnings if best else (*trial.warnings, f"Nothing can be won now: {offer.obstacle}.")
+    return replace(trial, reward=reward, best_reward=best, token=project.params.token, warnings=warnings)
 
 
 async def _try_in_competition(

@@ -11,7 +11,8 @@ from zarathustra.core.promotion import MAX_LOSSES, ModelRun
 from zarathustra.core.types import Micro
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator  # noqa: TID251
-from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator  # noqa: TID251
+from zarathustra.formats.measures import describe_evaluator
+from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 
@@ -111,7 +112,7 @@ def find_loss_range(drawn: Pool) -> float | None:
 def _read_evaluator(raw: bytes, engine: str, rounds: int) -> tuple[int, Micro, bool]:
     """Return an evaluator's samples per round, its perfect score, and whether it can sample more rounds."""
     if is_python(raw):
-        return parse_python_evaluator(raw, engine).samples, Micro(0), True
+        return describe_evaluator(raw).samples, Micro(0), True
     evaluator = parse_evaluator(raw, engine, rounds=rounds)
     metric = evaluator.goals[0].definition
     best = Micro(metric.best_score if len(evaluator.goals) == 1 and metric.statistic is None else 0)

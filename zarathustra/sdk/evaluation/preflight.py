@@ -26,6 +26,7 @@ from zarathustra.formats.work import Effort, compute_work
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.runner import ENVIRONMENT
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.scoring.worker_environment import PLAIN
 from zarathustra.sdk.evaluation.holdout import score_test_set
@@ -33,6 +34,7 @@ from zarathustra.sdk.evaluation.power_analysis import Advice, advise
 from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_invalid_probes, build_probes
 from zarathustra.sdk.evaluation.rare_data import validate_sampled_data
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
+from zarathustra.sdk.evaluation.soundness import SAME_SCORE, validate_soundness
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 
@@ -47,6 +49,11 @@ CANNOT_SCORE: Final = (Reason.NO_TORCH, Reason.NO_SCIPY, Reason.NO_GPU, Reason.S
 # Operators run an owner's code with the oldest x86-64 kernels. This environment lets OpenBLAS, NumPy and libm use newer
 # ones, and changes the memory layout. It simulates an operator with another CPU or other library versions.
 OTHER_KERNELS: Final = {**PLAIN, "NPY_DISABLE_CPU_FEATURES": "", "PYTHONMALLOC": "malloc", "PYTHONHASHSEED": "0"}
+AMPLIFIES_ROUNDING: Final = (
+    "The evaluator amplifies rounding errors, as a chaotic simulation does. Operators agree only if they have the same "
+    "CPU architecture and library versions. To be safe, compute in float64, and round the state after each step, as in "
+    "state = state.round(6)."
+)
 
 Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
@@ -74,6 +81,7 @@ class Preflight:
     untrained: Mapping[str, Micro | None]
     paid_for_nothing: tuple[str, ...]
     advice: Advice
+    warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -86,10 +94,15 @@ class CompetitionPreflight:
     needed_blocks: int
 
 
-async def score_on_random_seeds(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> None:
-    """Score the initial model on many random seeds. Raises Invalid, naming the seed, if any run fails."""
+async def score_on_random_seeds(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> tuple[str, ...]:
+    """Score the initial model on many random seeds, and return warnings about the project.
+
+    Raises Invalid, naming the seed, if any run fails, and as `validate_soundness` does.
+    """
+    job = _build_job(artefacts, terms, None)
     async with open_scorer() as score:
-        await _score_on_many_seeds(score, _build_job(artefacts, terms, None))
+        runs, _ = await _score_on_many_seeds(score, job)
+        return await validate_soundness(score, job, runs, artefacts.spec, terms)
 
 
 async def run_evaluator_preflight(
@@ -107,14 +120,16 @@ async def run_evaluator_preflight(
 
     Raises Invalid with the cause if the initial model cannot be scored, and Invalid(BAD_EVALUATOR) if the evaluator is
     not deterministic or its score does not depend on the model. Raises Invalid(BAD_TERMS) if the terms allow too little
-    time for an evaluation. Errors from `open_scorer` propagate.
+    time for an evaluation. Errors from `open_scorer` and `validate_soundness` propagate.
     """
     job = _build_job(artefacts, terms, seed)
     engine = artefacts.spec.architecture.engine
     probes = build_probes(artefacts.architecture, artefacts.parameters)
     async with open_scorer() as score:
         await _require_invalid_models_rejected(score, job)
-        runs, seconds = await _score_on_many_seeds(score, job)
+        by_seed, seconds = await _score_on_many_seeds(score, job)
+        warnings = await validate_soundness(score, job, by_seed, artefacts.spec, terms)
+        runs = list(by_seed.values())
         first, is_slow = runs[0], len(runs) == 1
         if is_slow:
             probes = {NEIGHBOUR: probes[NEIGHBOUR]}
@@ -123,8 +138,9 @@ async def run_evaluator_preflight(
         async with open_scorer() as score:
             _require_deterministic(first, await score(job))
     if artefacts.spec.has_python_evaluator:
-        await validate_portability(job, first, terms.tolerance)
-    _require_scores_differ(first, found)
+        warnings += await _check_portability(job, first, terms.tolerance, artefacts.spec)
+    else:
+        _require_scores_differ(first, found)
 
     seconds = max(seconds, estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
@@ -144,6 +160,7 @@ async def run_evaluator_preflight(
             if run and estimate_promotion_probability(champion, Pool.of([run]), rule) > 0.5
         ),
         advice=advise(artefacts.evaluator, Pool.of(runs), champion, found[NEIGHBOUR], rule, engine=engine),
+        warnings=warnings,
     )
 
 
@@ -213,18 +230,19 @@ def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> Scoring
     )
 
 
-async def _score_on_many_seeds(score: Score, job: ScoringJob) -> tuple[list[ModelRun], float]:
+async def _score_on_many_seeds(score: Score, job: ScoringJob) -> tuple[dict[Seed, ModelRun], float]:
     """Score the job, then repeat it with new seeds while time allows, because some evaluators fail only on rare data.
 
-    Returns the runs, and the average seconds per run.
+    Returns the runs by seed, and the average seconds per run.
     """
     started = time.monotonic()
-    runs = [await _score_initial(score, job)]
+    runs = {job.seed: await _score_initial(score, job)}
     if (seconds := time.monotonic() - started) > SLOW_SECONDS:
         return runs, seconds
     started = time.monotonic()  # the process is warm now
     while len(runs) < MIN_DRAWINGS or (len(runs) < MAX_DRAWINGS and time.monotonic() < started + DRAWING_SECONDS):
-        runs.append(await _score_initial(score, replace(job, seed=Seed(secrets.token_bytes(32)))))
+        seed = Seed(secrets.token_bytes(32))
+        runs[seed] = await _score_initial(score, replace(job, seed=seed))
     return runs, (time.monotonic() - started) / (len(runs) - 1)
 
 
@@ -263,7 +281,7 @@ async def _score_probe(score: Score, job: ScoringJob) -> ModelRun | None:
 
 def _require_scores_differ(first: ModelRun, found: Mapping[str, ModelRun | None]) -> None:
     if all(run is not None and run.scores == first.scores for run in found.values()):
-        raise Invalid(Reason.BAD_EVALUATOR, "every model has the same score, whatever it predicts")
+        raise Invalid(Reason.BAD_EVALUATOR, SAME_SCORE)
 
 
 def _require_deterministic(first: ModelRun, second: ModelRun) -> None:
@@ -276,6 +294,22 @@ def _require_deterministic(first: ModelRun, second: ModelRun) -> None:
             Reason.BAD_EVALUATOR,
             "two runs on equal data give different scores: draw from `rng` alone, and use no clock, set or address",
         )
+
+
+async def _check_portability(job: ScoringJob, first: ModelRun, tolerance: Micro, spec: ProjectSpec) -> tuple[str, ...]:
+    """Raise as `validate_portability` does. For an owner's module, only warn if the CPU kernels are the sole cause.
+
+    Such an evaluator is published as it was written, and all operators on x86-64 run it with the same kernels.
+    """
+    try:
+        await validate_portability(job, first, tolerance)
+    except Invalid:
+        if not spec.has_own_module:
+            raise
+        async with Scorer(code_environment={**ENVIRONMENT, "PYTHONMALLOC": "malloc"}) as scorer:
+            _require_deterministic(first, await scorer.score(job))
+        return (AMPLIFIES_ROUNDING,)
+    return ()
 
 
 async def validate_portability(job: ScoringJob, first: ModelRun, tolerance: Micro) -> None:

@@ -32,13 +32,14 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
         factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
         return {name: _scale_outputs(parsed, initial, factor) for name, factor in factors.items()}
     weights = parse_trained(parsed, initial)
-    random = np.random.default_rng(0)
+    random, limit = np.random.default_rng(0), np.inf if parsed.weights else MAX_MAGNITUDE
     return {
         "constant": build_random_parameters(architecture, seed=0, scale=0.0),
         "random": build_random_parameters(architecture, seed=0),
-        "scaled up": _encode_weights({name: SCALE * values for name, values in weights.items()}),
+        "scaled up": _encode_weights({name: SCALE * values for name, values in weights.items()}, limit),
         NEIGHBOUR: _encode_weights(
-            {name: values * (1 + SHIFT * random.standard_normal(values.shape)) for name, values in weights.items()}
+            {name: values * (1 + SHIFT * random.standard_normal(values.shape)) for name, values in weights.items()},
+            limit,
         ),
     }
 
@@ -77,6 +78,6 @@ def _scale_outputs(project: OpenArchitecture, model: bytes, factor: float) -> by
     return encode_model(nodes, project.outputs, tensors)
 
 
-def _encode_weights(weights: Mapping[str, NDArray[Any]]) -> bytes:
-    limited = {name: values.clip(-MAX_MAGNITUDE, MAX_MAGNITUDE).astype(np.float32) for name, values in weights.items()}
+def _encode_weights(weights: Mapping[str, NDArray[Any]], limit: float) -> bytes:
+    limited = {name: values.clip(-limit, limit).astype(np.float32) for name, values in weights.items()}
     return bytes(save(limited))

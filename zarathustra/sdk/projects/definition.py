@@ -2,12 +2,15 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Self, get_args
+from typing import Any, Final, Self, get_args
 
+from zarathustra.chain.block_time import EthereumBlocks
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
 from zarathustra.formats.spec import ProjectSpec, SpecFile
+
+DEFAULT_PERIOD: Final = EthereumBlocks(100_000)  # about two weeks on any chain
 
 
 class _SpecCache:
@@ -87,13 +90,13 @@ class Terms:
     attempt_blocks: int = 30
     reveal_blocks: int = 50
     dispute_blocks: int = 7_200
-    open_blocks: int = 100_000
+    open_blocks: int = DEFAULT_PERIOD
     reward_rule: RewardRule = RewardRule.FIXED
     reward_rate: Wei = Wei(0)
     owner_pays_misses: bool = False
     token: Address = ZERO_ADDRESS
     gate: Address = ZERO_ADDRESS  # the contract that supplies the test data; zero if there is none
-    gate_blocks: int = 100_000
+    gate_blocks: int = DEFAULT_PERIOD
     deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden
     guaranteed: Wei = Wei(0)  # the part of `max_reward` that a competition's winner gets for any gain
     read_in: Token | None = field(default=None, compare=False, repr=False)  # the token that `terms.toml` was read in

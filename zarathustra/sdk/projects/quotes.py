@@ -14,6 +14,7 @@ from zarathustra.core.offers import Offer
 from zarathustra.core.project import ProjectParams, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
+from zarathustra.formats.measures import Measure
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Terms
 
@@ -97,6 +98,17 @@ async def fetch_offer(reader: Reader, project_id: ProjectId, project: StoredProj
         max_reward=project.max_reward,
         fee=project.fee,
     )
+
+
+async def fetch_best_offer(reader: Reader, project_id: ProjectId, measure: Measure) -> Offer:
+    """Return a project's offer for display. In a continuous project, its reward is what a perfect model earns now.
+
+    The champion's score varies with the seed, so this is an estimate, and must not stop anybody from submitting.
+    """
+    project = await reader.market.fetch_stored_project(project_id)
+    headroom = measure.find_headroom(project.champion_score, project.min_gain) if measure.test_rows is None else None
+    offer = await fetch_offer(reader, project_id, project)
+    return offer.limit_to(headroom, min_gain=project.min_gain, rule=project.reward_rule, rate=project.reward_rate)
 
 
 async def _fetch_quote(reader: Reader, account: Address, token: Address, payment: Wei, *uses: GasUse) -> Quote:

@@ -4,7 +4,6 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
 from zarathustra.core.competition import Rules
-from zarathustra.core.formatting.amounts import format_score
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.formatting.rows import format_rows
@@ -14,6 +13,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Micro
 from zarathustra.formats.measures import ONE, Ceilings, Measure
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.formats.spec import count_parameters
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
@@ -35,6 +35,7 @@ from zarathustra.sdk.publishing.owner import check_engine_rounding
 AMOUNTS: Final = ("pool", "budget", "guaranteed", "bond", "fee")
 # The baseline's loss on the test set may differ from the estimate by this factor before it counts as another model.
 MAX_LOSS_RATIO: Final = 1.5
+NEARLY_ALL: Final = 0.8
 
 
 @dataclass(frozen=True)
@@ -60,6 +61,11 @@ class CheckReport:
     def __str__(self) -> str:
         return format_rows(self.describe())
 
+    @property
+    def warnings(self) -> list[str]:
+        """The problems that do not prevent publishing, as sentences."""
+        return _list_warnings(self)
+
     def describe(self) -> dict[str, str]:
         """Return the findings as sentences, by topic."""
         return _describe(self)
@@ -78,7 +84,7 @@ def _to_document(report: CheckReport) -> dict[str, object]:
         architecture = read_graph(architecture, project.artefacts.parameters)
     return {
         "accepted": True,
-        "parameters": architecture.parameters,
+        "parameters": count_parameters(architecture),
         "flops_per_sample": architecture.flops,
         "ceilings": ceilings,
         "rounds": terms.rounds,
@@ -111,6 +117,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
         rows |= {"warning": " ".join(warnings)} if (warnings := _list_warnings(report)) else {}
     else:
         rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
+        rows |= _describe_best_reward(project, tried)
         rows["level"] = _describe_level(project)
         rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
     return rows | {
@@ -155,10 +162,10 @@ def _describe_commitment(terms: Terms, rules: Rules) -> str:
 
 
 def _list_warnings(report: CheckReport) -> list[str]:
-    """Return warnings about a competition: too little time, expensive fees, or estimates for another baseline."""
+    """Return a project's warnings, such as too little time, expensive fees, or estimates for another baseline."""
     project, terms, tried = report.project, report.project.terms, report.tried
     if not isinstance(tried, CompetitionPreflight):
-        return project.warnings
+        return [*project.warnings, *(tried.warnings if isinstance(tried, Preflight) else ())]
     warnings = project.warnings + check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         warnings.append(
@@ -181,9 +188,8 @@ def _list_warnings(report: CheckReport) -> list[str]:
 def _describe_artefacts(project: LocalProject) -> dict[str, str]:
     architecture, model = project.spec.architecture, project.artefacts.parameters
     if not isinstance(architecture, OpenArchitecture):
-        return {
-            "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
-        }
+        size = f"{count_parameters(architecture):,} parameters, {architecture.flops:,} FLOPs per sample"
+        return {"artefacts": f"accepted; {size}"}
     if project.spec.prediction_files:
         promise = "" if project.terms.is_class else f". {PROMISE}"
         return {"artefacts": "accepted", "entries": f"files of predictions{promise}"}
@@ -219,7 +225,7 @@ def _describe_scoring(
         also = f", and {training} on training rows" if project.measure.entry.is_runnable else ""
         rows = {"baseline": f"{test} on the hidden test set{also}"}
     else:
-        rows = _describe_preflight(tried)
+        rows = _describe_preflight(tried, project.measure)
     terms, time = project.terms, f"{tried.needed_blocks} blocks of {block_seconds:.3g} s"
     if project.has_network_tasks:
         blocks = f"operators need {time}, and the network allows {terms.attempt_blocks * terms.max_attempts:,}"
@@ -233,6 +239,17 @@ def _describe_level(project: LocalProject) -> str:
     if level := find_level(project.artefacts.evaluator):
         return f"{level:g}: each entry that is no better has at most this chance to win"
     return f"stricter after each entry, so even junk raises the bar for later ones. {EVALUATOR_3} keeps it constant"
+
+
+def _describe_best_reward(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> dict[str, str]:
+    """Say what a perfect model earns, if that is clearly less than the maximum reward."""
+    terms = project.terms
+    headroom = project.measure.find_headroom(tried.lowest_score) if isinstance(tried, Preflight) else None
+    if headroom is None or terms.reward_rule is RewardRule.FIXED:
+        return {}
+    reward = compute_reward(terms, Micro(headroom))
+    text = f"a perfect model earns only about {terms.currency.format(reward)}: raise reward_rate to offer more"
+    return {"at most": text} if reward < NEARLY_ALL * terms.max_reward else {}
 
 
 def _warn_of_split_improvements(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
@@ -261,24 +278,28 @@ def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = No
     return f"{least} earns {terms.currency.format(reward)}, rising linearly to {most} for a gain of {enough}"
 
 
-def _describe_preflight(tried: Preflight) -> dict[str, str]:
-    scores = f"{format_score(tried.lowest_score)} to {format_score(tried.highest_score)}"
+def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
+    show = measure.format_value
+    low, high = sorted((tried.lowest_score, tried.highest_score), key=measure.to_value)
+    scores = f"{show(low)} to {show(high)}"
     untrained = [
-        f"{name} {'has no score' if score is None else format_score(score)}" for name, score in tried.untrained.items()
+        f"{name} {'has no score' if score is None else show(score)}" for name, score in tried.untrained.items()
     ]
     rows = {
-        "evaluator": f"deterministic; the baseline scores {scores} over {tried.drawings} seeds"
+        "evaluator": f"deterministic; the baseline's {measure.name} is {scores} over {tried.drawings} seeds"
         if tried.drawings > 1
-        else f"the baseline scores {format_score(tried.lowest_score)}; it is slow, so only one seed was tried",
+        else f"the baseline's {measure.name} is {show(low)}; it is slow, so only one seed was tried",
         "untrained": ", ".join(untrained),
     }
     if tried.paid_for_nothing:
         rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
-    return rows | _describe_advice(tried.advice)
+    if tried.warnings:
+        rows["caution"] = " ".join(tried.warnings)
+    return rows | _describe_advice(tried.advice, measure)
 
 
-def _describe_advice(advice: Advice) -> dict[str, str]:
-    found = "no gain" if advice.found_gain is None else f"a gain of {format_score(advice.found_gain)}"
+def _describe_advice(advice: Advice, measure: Measure) -> dict[str, str]:
+    found = "no gain" if advice.found_gain is None else f"a gain of {measure.format_gain(advice.found_gain)}"
     fitting = [
         "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}",
         "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",
@@ -293,7 +314,7 @@ def _describe_advice(advice: Advice) -> dict[str, str]:
 def _describe_public_rows(report: CheckReport) -> dict[str, str]:
     rows, recall, reversal = {}, report.recall, report.reversal
     if recall is not None:
-        seen, other = format_score(recall.seen_score), format_score(recall.other_score)
+        seen, other = map(report.project.measure.format_score, (recall.seen_score, recall.other_score))
         rows["memorizing"] = f"nearest neighbours score {seen} on rows that they saw, and {other} on others"
     if reversal is not None:
         rows["warning"] = (

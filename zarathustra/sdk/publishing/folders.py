@@ -145,8 +145,8 @@ async def publish_folder(
     project = await fit_to_network(client.reader, load_project(folder, test_set))
     payment = open_project_payment(client.reader.deployment, client.address, project)
     project = declare_release(project, client.reader.network, leave=leave)
-    if not payment.is_begun:
-        await validate_unpaid(client.reader, client.address, project)
+    if not payment.is_begun and (missing := await validate_unpaid(client.reader, client.address, project)):
+        log_notice(build_warning(f"The evaluator was not tried: {missing.long}"))
     for warning in project.warnings:
         log_notice(build_warning(warning))
     if plan := await plan_free_entry(client.reader, client.address, project, payment, budget or RelayerBudget()):
@@ -319,7 +319,12 @@ def open_project_payment(deployment: Deployment, account: Address, project: Loca
 
 
 async def validate_unpaid(
-    reader: Reader, account: Address, project: LocalProject, open_scorer: OpenScorer = open_jailed
+    reader: Reader,
+    account: Address,
+    project: LocalProject,
+    open_scorer: OpenScorer = open_jailed,
+    *,
+    notify: Notify = log_notice,
 ) -> Reason | None:
     """Check the network, the account's funds and the baseline's score before paying. Raises Invalid.
 
@@ -337,7 +342,8 @@ async def validate_unpaid(
         await score_baseline(project, await fetch_block_seconds(reader.rpc))
         return None
     try:
-        await score_on_random_seeds(project.artefacts, project.terms, open_scorer)
+        for warning in await score_on_random_seeds(project.artefacts, project.terms, open_scorer):
+            notify(build_warning(warning))
     except ZarathustraError as error:
         if error.reason not in CANNOT_SCORE:
             raise

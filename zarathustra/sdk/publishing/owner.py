@@ -8,6 +8,7 @@ from math import prod
 import numpy as np
 from safetensors.numpy import load
 
+from zarathustra.chain.block_time import fetch_period
 from zarathustra.chain.deposits import validate_deposits_open, validate_pool
 from zarathustra.chain.port import Receipt
 from zarathustra.core.competition import Phase
@@ -15,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
-from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMAT, Architecture
+from zarathustra.formats.architecture import ARCHITECTURE_3, ARCHITECTURE_4, OPEN_FORMAT, Architecture
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
@@ -155,6 +156,9 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
         why = f"this network's operators have not enabled {ARCHITECTURE_3}: in the architecture, change the format to"
         later = ", ".join(ARCHITECTURE_3_OPERATIONS)
         raise Invalid(Reason.BAD_TERMS, f"{why} {OPEN_FORMAT} and remove the ops {later}, or run `project init` again")
+    if artefacts.spec.has_own_module and ARCHITECTURE_4 not in network.formats:
+        why = f"this network's operators have not enabled {ARCHITECTURE_4}, which a project from a torch module needs"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: ask them to upgrade, and to add it to FORMATS and the network file")
     if find_level(artefacts.evaluator) and (needed := find_opt_in_format(artefacts.evaluator)) not in network.formats:
         why = f"this network's operators have not enabled {needed}: remove the level, and use the earlier format"
         raise Invalid(Reason.BAD_TERMS, why)
@@ -200,7 +204,9 @@ async def publish_project(
     async with _storing_project(client, artefacts, payment):
         project_id = await _create_project(client, artefacts, terms, payment)
         if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
-            await set_project_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
+            await set_project_gate(
+                client, project_id, terms.gate, blocks=await fetch_period(client.reader.rpc, terms.gate_blocks)
+            )
     return project_id
 
 
@@ -261,7 +267,7 @@ async def _create_project(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
 ) -> ProjectId:
     params = build_params(
-        terms,
+        replace(terms, open_blocks=await fetch_period(client.reader.rpc, terms.open_blocks)),
         architecture=compute_cid(artefacts.architecture),
         parameters=compute_cid(artefacts.parameters),
         evaluator=compute_cid(artefacts.evaluator),

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import StoredProject
@@ -14,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
-from zarathustra.core.types import Micro, ProjectId
+from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.measures import Ceilings, Measure
@@ -38,7 +39,7 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
-from zarathustra.sdk.projects.quotes import fetch_offer
+from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.starter_kit.brief import (
     BRIEF,
     Brief,
@@ -89,9 +90,14 @@ async def build_starter_kit(
         training = build_training_files(project_id, spec)
     except Invalid:
         return {}
-    obstacle = (await fetch_offer(reader, project_id, project)).obstacle
-    token = await reader.tokens.fetch(project.token)
-    brief = replace(_build_brief(project_id, project, about, measure, token), is_private=reader.network.is_private)
+    offer = await fetch_best_offer(reader, project_id, measure)
+    obstacle, token = offer.obstacle, await reader.tokens.fetch(project.token)
+    brief = replace(
+        _build_brief(project_id, project, about, measure, token, offer.reward),
+        is_private=reader.network.is_private,
+        has_own_module=spec.has_own_module,
+        block_seconds=await fetch_block_seconds(reader.rpc),
+    )
     if spec.has_open_architecture:
         limits = spec.open_architecture
         brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(spec.attachments))
@@ -121,9 +127,9 @@ async def build_starter_kit(
 
 
 def _build_brief(
-    project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure, token: Token
+    project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure, token: Token, best_reward: Wei
 ) -> Brief:
-    reward, is_fixed = token.format(project.max_reward), project.reward_rule is RewardRule.FIXED
+    reward, is_fixed = token.format(best_reward), project.reward_rule is RewardRule.FIXED
     is_scored = project.status is not ProjectStatus.BASELINE
     return Brief(
         project_id=project_id,

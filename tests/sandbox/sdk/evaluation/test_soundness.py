@@ -1,0 +1,87 @@
+"""Tests for the checks that `project check` and `project publish` share, on Python evaluators in the real sandbox."""
+
+import json
+from contextlib import nullcontext
+from dataclasses import replace
+
+import pytest
+
+from devnet.example import load_artefacts
+from tests.kit.simnet.projects import TERMS
+from zarathustra.core.errors import Invalid
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.evaluation import preflight
+from zarathustra.sdk.evaluation.clipping import describe_clipping
+
+HEAD = "import numpy as np\nSAMPLES = 256\n{range}\ndef evaluate(model, rng):\n    x = {x}\n    y = model(x)[:, 0]\n"
+DRAWN, FIXED = (f"{source}.uniform(-2, 2, (SAMPLES, 1))" for source in ("rng", "np.random.default_rng(7)"))
+ERROR = "(y - x[:, 0] ** 2) ** 2"
+
+
+def build(loss=ERROR, *, x=DRAWN, loss_range=32.0):
+    head = HEAD.format(range=f"LOSS_RANGE = {loss_range}" if loss_range else "", x=x)
+    return replace(load_artefacts(), evaluator=f"{head}    return {loss}".encode())
+
+
+@pytest.fixture
+async def score(monkeypatch):
+    monkeypatch.setattr(preflight, "MIN_DRAWINGS", 2)
+    monkeypatch.setattr(preflight, "MAX_DRAWINGS", 2)
+    async with preflight.open_jailed() as opened:
+        yield opened
+
+
+async def check(score, artefacts, run=preflight.score_on_random_seeds, **terms):
+    return await run(artefacts, replace(TERMS, rounds=16, **terms), lambda: nullcontext(score))
+
+
+@pytest.mark.parametrize(
+    ("artefacts", "message"),
+    [
+        (build(x=FIXED), "same test data"),
+        (build(x=f"rng.permutation({FIXED})"), "same test data"),
+        (build(f"-np.mean({ERROR})", x=FIXED, loss_range=None), "same test data"),
+        (build(f"{ERROR} - 0.5"), "operators clip it at 0"),
+        (build("np.where(y.any(), 1 + y * y, -2.0)"), "loss is -2.000"),
+        (build(f"1e-4 * {ERROR}", loss_range=0.01), "nobody can win.*Set min_gain well below 0.000"),
+        (build(f"1e-9 * {ERROR}"), "nobody can win.*scale tiny losses up"),
+        (build("x[:, 0] ** 2"), "whatever it predicts"),
+    ],
+    ids=["own seed", "shuffled", "one score", "negative", "negative for a probe", "min_gain", "tiny", "no model"],
+)
+async def test_publishing_refuses_an_unsound_project(score, artefacts, message):
+    with pytest.raises(Invalid, match=message):
+        await check(score, artefacts)
+
+
+async def test_full_check_refuses_it_too(score):
+    with pytest.raises(Invalid, match="same test data"):
+        await check(score, build(x=FIXED), preflight.run_evaluator_preflight)
+
+
+async def test_declarative_project_that_nobody_can_win_is_refused(score):
+    with pytest.raises(Invalid, match="nobody can win: the baseline has R²"):
+        await check(score, load_artefacts(), min_gain=5_000_000)
+    with pytest.raises(Invalid, match="open_blocks"):
+        await check(score, load_artefacts(), open_blocks=2)
+
+
+async def test_ordinary_projects_pass_without_a_warning(score):
+    always_wrong = build("1.0 * (abs(y - 4) > 0.5)", loss_range=1.0)
+    assert await check(score, always_wrong) == ()
+    assert await check(score, build(f"{ERROR} * (x[:, 0] > 0) - 1e-7")) == ()
+
+
+async def test_fixed_inputs_with_random_targets_and_clipped_losses_are_warned_of(score):
+    inputs, clipped = await check(score, build("(y - rng.normal(size=SAMPLES)) ** 2", x=FIXED, loss_range=0.5))
+    assert "same inputs for every seed" in inputs
+    assert "clipped at LOSS_RANGE" in clipped
+
+
+async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):
+    scale = json.dumps({"name": "energy", "best": -1.5, "scale": 10.0})
+    files = build(f"np.resize([-1.0, 0.5, 0.5, 9.0], SAMPLES)\nZARATHUSTRA_SCORE = {scale}", loss_range=1.0)
+    job = ScoringJob(files.architecture, files.evaluator, files.parameters, 16, bytes(32))
+    low, high = await describe_clipping(score, job, await score(job), files.spec)
+    assert "energy is -1.600, but operators clip it at -1.5" in low
+    assert high.startswith("25% of your model's losses")

@@ -1,0 +1,164 @@
+"""Checks that a continuous project pays for real improvements and can be won. `check` and `publish` share it."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import ModelRun, compute_gain, mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro, Seed
+from zarathustra.formats.measures import ONE
+from zarathustra.formats.score_scale import find_score_scale
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.versions import find_level
+from zarathustra.scoring.evaluation import Score
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.evaluation.clipping import (
+    compute_floor,
+    describe_negative_loss,
+    find_negative_loss,
+    format_share,
+    measure_clipped_share,
+)
+from zarathustra.sdk.evaluation.inspection import inspect_round
+from zarathustra.sdk.evaluation.probes import build_probes
+from zarathustra.sdk.projects.definition import Terms
+
+SEEDS: Final = tuple(Seed(bytes([number]) * 32) for number in range(6))  # two could pick the same scenario by chance
+MAX_RUNS: Final = 8  # on which a perfect model is tried
+MANY_CLIPPED: Final = 0.05
+SAME_SCORE: Final = "every model has the same score, whatever it predicts"
+SAME_DATA: Final = "every seed gives the same test data, so a model that memorizes them would win"
+SAME_INPUTS: Final = (
+    "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`."
+)
+LOGITS: Final = (
+    "A model's final sigmoid or softmax is undone, so your evaluator gets logits. If it expects the model's outputs, "
+    'add "rawOutputs": true to metadata.json, and convert the baseline again with `project init --python --model`.'
+)
+
+
+async def validate_soundness(
+    score: Score, job: ScoringJob, runs: Mapping[Seed, ModelRun], spec: ProjectSpec, terms: Terms
+) -> tuple[str, ...]:
+    """Check a project by its baseline's `runs`, which include that of `job`, and return any warnings.
+
+    Raises Invalid(BAD_EVALUATOR) if the test data ignore the seed, a loss is negative, or the score ignores the model.
+    Raises Invalid(BAD_TERMS) if not even a perfect model would win.
+    """
+    warnings, first, all_runs = [], runs[job.seed], list(runs.values())
+    is_gated = terms.gate != ZERO_ADDRESS  # its tasks run on other data
+    if spec.has_python_evaluator:
+        await _require_no_negative_losses(score, job, runs, spec)
+        await _require_model_matters(score, job, first)
+        if spec.has_open_architecture and not spec.metadata.has_raw_outputs:
+            warnings.append(LOGITS)
+    if not is_gated:
+        warnings += await _check_seeding(score, job, all_runs, spec)
+        warnings += _check_terms(all_runs[:MAX_RUNS], spec, terms)
+    if (share := await measure_clipped_share(score, job, first, spec)) >= MANY_CLIPPED:
+        setting = "LOSS_RANGE" if spec.has_python_evaluator else "loss_range"
+        warnings.append(
+            f"{format_share(share)} of the baseline's losses are clipped at {setting}, so its score is too good, and "
+            f"progress on those samples may go unpaid. Raise {setting}, or train the baseline first."
+        )
+    return tuple(warnings)
+
+
+async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun], spec: ProjectSpec) -> list[str]:
+    is_constant = len({one for run in runs for one in run.scores}) == 1
+    if not spec.has_python_evaluator:
+        if is_constant and not job.data and _generates_same_samples(spec):
+            raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_DATA}: give the inputs' generators a range")
+        return []
+    inputs, losses = set(), set()
+    for seed in SEEDS:
+        if (found := await inspect_round(score, replace(job, seed=seed))) is None:
+            return ["Every round has the same score: make sure that the test data come from `rng`."] * is_constant
+        inputs.add(found.inputs)
+        losses.add(found.losses)
+        if len(inputs) > 1:
+            return []
+    if is_constant and (len(losses) == 1 or runs[0].losses is None):  # a mean's last bits depend on the order
+        raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_DATA}: draw them from `rng`, and set no seed of your own")
+    return [SAME_INPUTS]
+
+
+def _generates_same_samples(spec: ProjectSpec) -> bool:
+    first, second = (spec.evaluator.draw(spec.architecture.inputs, seed) for seed in SEEDS[:2])
+    return all(np.array_equal(first[name], second[name]) for name in first)
+
+
+async def _require_no_negative_losses(
+    score: Score, job: ScoringJob, runs: Mapping[Seed, ModelRun], spec: ProjectSpec
+) -> None:
+    """Raise Invalid if the baseline has a negative loss, or an untrained model has one in its first round."""
+    positives = {seed: int(np.count_nonzero(run.losses)) for seed, run in runs.items() if run.losses is not None}
+    if not positives:
+        return
+    seed = min(positives, key=positives.__getitem__)
+    lowest = await find_negative_loss(score, replace(job, seed=seed), runs[seed], spec) or 0.0
+    for probe in build_probes(job.architecture, job.parameters).values():
+        if found := await inspect_round(score, replace(job, parameters=probe)):
+            lowest = min(lowest, found.lowest_loss)
+    if lowest < compute_floor(runs[seed]):
+        fix = "Add a constant to the losses, so that no model can get a negative one"
+        if find_score_scale(job.evaluator):
+            fix = "Create the project again, with a `best` that no sample can beat"
+        why = f"{describe_negative_loss(lowest, spec.measure)}, which can rank a worse model first"
+        raise Invalid(Reason.BAD_EVALUATOR, f"{why}. {fix}")
+
+
+async def _require_model_matters(score: Score, job: ScoringJob, first: ModelRun) -> None:
+    """Raise Invalid if neither noise as the model's outputs nor other weights change the losses.
+
+    Other weights alone prove nothing, because all untrained classifiers may predict the same class.
+    """
+    plain, noisy = await inspect_round(score, job), await inspect_round(score, job, is_scrambled=True)
+    if plain and (noisy is None or noisy.losses != plain.losses):
+        return
+    for probe in build_probes(job.architecture, job.parameters).values():
+        try:
+            if (await score(replace(job, parameters=probe))).scores != first.scores:
+                return
+        except Invalid:
+            return
+    raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_SCORE}: compute the loss from its outputs, and reward partial progress")
+
+
+def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> list[str]:
+    """Raise Invalid(BAD_TERMS) if a perfect model would beat none of the runs. Warn if that is only likely."""
+    if terms.open_blocks <= terms.seed_delay + 1:
+        raise Invalid(Reason.BAD_TERMS, "open_blocks: the project would close before its baseline is scored; raise it")
+    measure, baseline = spec.measure, mean_score([one for run in runs for one in run.scores])
+    headroom = measure.find_headroom(baseline)
+    best = Micro(MAX_SCORE_MICRO if headroom is None else baseline + headroom)
+    bounds = []
+    for run in runs:
+        bounds.append(_compute_perfect_gain(run, best, spec, terms))
+        if bounds[-1] >= terms.min_gain:
+            is_doubtful = measure.best is None and 0 <= -baseline < terms.min_gain
+            return ["A winner needs a score above 0. If yours is a negated loss, lower min_gain."] * is_doubtful
+    fix = "Use more samples or rounds, a smaller loss range, or a harder problem"
+    if max(bounds) > 0:
+        fix = f"Set min_gain well below {max(bounds) / ONE:f} in terms.toml, or scale the losses up"
+    elif baseline >= best:
+        fix = "Scores have six decimals, so scale tiny losses up, or choose a harder problem"
+    raise Invalid(
+        Reason.BAD_TERMS,
+        f"nobody can win: the baseline has {measure.format_score(baseline)}, and a perfect model could prove a gain of "
+        f"only {measure.format_gain(max(0, *bounds))}, but a win needs {measure.format_gain(terms.min_gain)}. {fix}",
+    )
+
+
+def _compute_perfect_gain(run: ModelRun, best: Micro, spec: ProjectSpec, terms: Terms) -> Micro:
+    """Return the gain that operators would certify if the first entry made no error."""
+    losses = None if run.losses is None else np.zeros_like(run.losses)
+    perfect, level = (
+        replace(run, scores=(best,) * len(run.scores), losses=losses),
+        find_level(spec.get_file("evaluator")),
+    )
+    return compute_gain(run, perfect, k=1, alpha_ppm=terms.alpha_ppm, level=level).lower_bound

@@ -17,9 +17,12 @@ from services.portal.projection.tables import (
     BOUND,
     DATA_FILES,
     EVALUATOR,
+    EVALUATOR_SOURCE,
     METADATA,
+    MODULE_SOURCE,
     NAMES,
     OPEN_TERMS,
+    OWN_METRIC,
     PREPROCESSING,
     PROBLEM,
     REPORT,
@@ -27,13 +30,14 @@ from services.portal.projection.tables import (
     files,
 )
 from services.portal.schemas import About, DataFiles, ParametersForm
+from services.portal.sources import fetch_module_source, find_evaluator_source
 from services.portal.tokens import fetch_token
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
-from zarathustra.formats.measures import Ceilings, describe_evaluator
+from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
 from zarathustra.formats.open_architecture import (
     OpenArchitecture,
@@ -43,7 +47,7 @@ from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
 from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.report import find_confidence_bound
-from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles
+from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles, count_parameters
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.kinds.registry import get_kind
 from zarathustra.runtime.lifecycle import Runtime
@@ -108,6 +112,9 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),
         OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
         EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, describe_evaluator),
+        OWN_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_own_metric),
+        EVALUATOR_SOURCE: build_fetcher(MAX_EVALUATOR_BYTES, find_evaluator_source),
+        MODULE_SOURCE: partial(fetch_module_source, artefacts),
         PREPROCESSING: build_fetcher(MAX_PREPROCESSING_BYTES, find_target_scale),
         PROBLEM: build_fetcher(MAX_PREPROCESSING_BYTES, find_problem),
         DATA_FILES: build_fetcher(MAX_PREPROCESSING_BYTES, find_data_files),
@@ -119,6 +126,10 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
 
 def describe_metadata(raw: bytes) -> About:
     return build_about(parse_metadata(raw))
+
+
+def find_own_metric(raw: bytes) -> Measure | None:
+    return describe_evaluator(raw) if ProjectSpec(evaluator=raw).has_python_evaluator else None
 
 
 def find_target_scale(raw: bytes) -> float | None:
@@ -154,7 +165,10 @@ def describe_architecture(raw: bytes) -> ParametersForm:
     if isinstance(found, OpenArchitecture):
         return replace(form, ops=tuple(sorted(found.ops)))
     return replace(
-        form, tensors={name: spec.shape for name, spec in found.tensors.items()}, parameters=found.parameters
+        form,
+        tensors={name: spec.shape for name, spec in found.tensors.items()},
+        parameters=count_parameters(found),
+        is_state_dict=bool(found.weights),
     )
 
 

@@ -135,7 +135,9 @@ class Downloads:
     async def on_brief(self, request: web.Request) -> web.Response:
         """Serve the instructions for entering a model, as Markdown."""
         project = await self._find_project(request)
-        return respond(request, self.briefs.write(project, self.find_url(request)), MARKDOWN)
+        async with self._database.read() as connection:
+            write = await self.briefs.prepare(connection, project)
+        return respond(request, write(self.find_url(request)), MARKDOWN)
 
     async def on_calendar(self, request: web.Request) -> web.Response:
         """Serve a competition's dates as an iCalendar file."""
@@ -195,7 +197,7 @@ class Downloads:
     async def _find_file(self, project: Project, name: str) -> str:
         """Return the CID of a project's file. Raises Invalid(NOT_FOUND)."""
         attachments = project.data_files.attachments if project.data_files else {}
-        cid = FILES[name](project) if name in FILES else attachments.get(name)
+        cid = FILES[name](project) if name in FILES else {**attachments, **project.linked_files}.get(name)
         if name == "base.safetensors":
             spec = await fetch_spec(self._artefacts, {"architecture": project.terms.architecture_cid})
             cid = find_named_cid(spec.get_file("architecture"))

@@ -11,8 +11,10 @@ from typing import Annotated, Any, Generic, TypeVar
 from msgspec import Meta
 
 from zarathustra.core.competition import CHECKED_VERSION
+from zarathustra.core.types import Cid
 from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
-from zarathustra.formats.measures import Ceilings, Measure
+from zarathustra.formats.measures import MAX_DIGITS, Ceilings, Measure
+from zarathustra.formats.metadata import Metadata
 from zarathustra.formats.metadata_changes import Edit
 from zarathustra.formats.preprocessing import DataLink
 
@@ -123,6 +125,7 @@ class ParametersForm:
     outputs: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each, for one sample.")] = field(
         default_factory=dict
     )
+    is_state_dict: Annotated[bool, Meta(description="Whether the tensors are those of the owner's module.")] = False
 
 
 @dataclass(frozen=True)
@@ -424,7 +427,7 @@ class Project:
         Amount, Meta(description="The budget for evaluation fees. Fees that nobody earned may come on top.")
     ] = "0"
     paid: Annotated[Amount, Meta(description="The total of rewards paid so far.")] = "0"
-    reward: Annotated[Amount, Meta(description="The highest reward for an entry that is submitted now.")] = "0"
+    reward: Annotated[Amount, Meta(description="What a perfect entry earns if it is submitted now.")] = "0"
     winners: Annotated[int, Meta(description="How many more rewards the project can pay.")] = 0
     obstacle: Annotated[str, Meta(description="Why a new entry cannot win; empty if it can.")] = ""
     score_to_beat: Annotated[
@@ -444,6 +447,18 @@ class Project:
         CidText, Meta(description="The first metadata, which fixes the licence, the baseline's score and the margin.")
     ] = ""
     updated_at: Annotated[datetime | None, Meta(description="The latest announcement or edit.")] = None
+    champion_value: Annotated[float | None, Meta(description="`champion_score` in the metric's own unit.")] = None
+    value_to_beat: Annotated[float | None, Meta(description="`score_to_beat` in the metric's own unit.")] = None
+
+    @property
+    def best_reward(self) -> str:
+        """The reward that can be won now or, if there is none, the maximum in the terms."""
+        return self.reward if int(self.reward) else self.terms.max_reward
+
+    @property
+    def linked_files(self) -> dict[str, Cid]:
+        """The CIDs of the model's source and the training sample, by file name."""
+        return Metadata("", links=self.about.links).linked_files if self.about else {}
 
     @property
     def is_class(self) -> bool:
@@ -476,7 +491,8 @@ class Project:
             return None
         if self.measure.unit_power and self.target_scale is None and self.about and self.about.preprocessing_cid:
             return None
-        return float(f"{self.measure.to_value(score):.10g}")  # a score has at most ten digits
+        digits = MAX_DIGITS if self.measure.offset else 10  # a score has at most ten digits
+        return float(f"{self.measure.to_value(score):.{digits}g}")
 
 
 @dataclass(frozen=True)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from aiohttp import web
@@ -16,6 +17,7 @@ from services.portal.pages.metric import find_metric
 from services.portal.pages.server import PageServer
 from services.portal.projection.prizes import build_prize
 from services.portal.projection.reads import queries
+from services.portal.projection.reads.clock import read_clock
 from services.portal.schemas import Competition, DataSource, Project
 from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
@@ -41,8 +43,13 @@ class Briefs:
     def build_routes(self, server: PageServer) -> list[web.RouteDef]:
         return [web.get("/projects/{project}/brief", server.show("brief.html", self._load_page))]
 
-    def write(self, project: Project, portal_url: str) -> bytes:
-        """Return a project's brief as Markdown."""
+    async def prepare(self, connection: AsyncConnection, project: Project) -> Callable[[str], bytes]:
+        """Return a function from the portal's URL to a project's brief, as Markdown."""
+        form, clock = await queries.read_parameters_form(connection, project.project_id), await read_clock(connection)
+        has_own_module = form is not None and form.is_state_dict
+        return partial(self._write, project, has_own_module=has_own_module, block_seconds=clock.block_seconds)
+
+    def _write(self, project: Project, portal_url: str, *, has_own_module: bool, block_seconds: float) -> bytes:
         terms, about, metric = project.terms, project.about, find_metric(project)
         brief = Brief(
             project_id=ProjectId(project.project_id),
@@ -66,6 +73,8 @@ class Briefs:
             token_address="" if project.token == COIN else project.token,
             wheel_url=portal_url + WHEEL_PATH,
             is_private=self.is_private,
+            has_own_module=has_own_module,
+            block_seconds=block_seconds,
         )
         return write_brief(self._add_competition(brief, project, project.competition) if project.competition else brief)
 
@@ -88,9 +97,10 @@ class Briefs:
 
     async def _load_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await queries.find_project(connection, asked.get_number("project"))
+        write = await self.prepare(connection, project)
 
         def render(portal_url: str) -> Markup:
-            return render_document(self.write(project, portal_url).decode())
+            return render_document(write(portal_url).decode())
 
         return {"project": project, "render_brief": render}
 

@@ -63,8 +63,8 @@ def format_raw_score(score: int | None, decimals: int = 4) -> str:
 
 
 def format_max_reward(project: Project) -> str:
-    """Format a project's maximum reward."""
-    return format_token_amount(project.terms.max_reward, project.token, project.unit)
+    """Format the most that a project pays a winner now."""
+    return format_token_amount(project.best_reward, project.token, project.unit)
 
 
 def invite(project: Project) -> str:

@@ -1,28 +1,30 @@
 """Shows scores the way people know them: with the metric's usual name and sign, in the target's own unit."""
 
 from dataclasses import dataclass
+from decimal import Decimal
 from typing import Final
 
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.formats.measures import ONE, convert_gain, format_number
+from zarathustra.formats.measures import ONE, convert_gain, count_digits, format_number
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.responses import Baseline
 
-SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for a table
+SCIENTIFIC: Final = (1e-6, 1e12)  # numbers outside this range are too long for a table
 
 
 @dataclass(frozen=True)
 class Metric:
     """The familiar metric, such as RMSE, in which the portal shows a project's scores.
 
-    The metric's value is the on-chain score divided by 1,000,000 and multiplied by `factor`. The factor is negative if
-    lower values are better.
+    The metric's value is the on-chain score divided by 1,000,000 and multiplied by `factor`, plus `offset`. The factor
+    is negative if lower values are better.
     """
 
     name: str = "score"
     factor: float = 1.0
+    offset: float = 0.0
 
     @property
     def title(self) -> str:
@@ -35,11 +37,11 @@ class Metric:
 
     def to_value(self, score: int) -> float:
         """Convert an on-chain score to the metric's value."""
-        return self.factor * score / ONE + 0.0  # adding zero turns -0.0 into 0.0
+        return self.factor * score / ONE + self.offset
 
     def value(self, score: int | None) -> str:
         """Format a score, such as "548.2"."""
-        return "–" if score is None else format_significant(self.to_value(score))
+        return "–" if score is None else format_significant(self.to_value(score), best=self.offset)
 
     def rounded(self, score: int | None, baseline: Baseline | None) -> str:
         """Format a score on the public rows without the digits that its rounding has made meaningless."""
@@ -74,12 +76,13 @@ def find_metric(project: Project) -> Metric:
             measure = measure.in_target_unit(described.target.scale)
         elif about.preprocessing_cid or described.formulas:  # the target was scaled, by a factor that is unknown
             return Metric(f"standardized {measure.name}", measure.factor)
-    return Metric(measure.name, measure.factor)
+    return Metric(measure.name, measure.factor, measure.offset)
 
 
-def format_significant(value: float, *, trim: bool = False, step: float = 0.0) -> str:
+def format_significant(value: float, *, trim: bool = False, step: float = 0.0, best: float = 0.0) -> str:
     """Format a finite number as `format_number` does. `trim` drops trailing zeros after the point."""
+    digits = count_digits(value, best)
     if value and not SCIENTIFIC[0] <= abs(value) < SCIENTIFIC[1]:
-        return f"{value:.3e}".replace("-", "−")
-    text = format_number(value + 0.0, step).replace("-", "−")
+        return f"{Decimal(value):.{digits - 1}e}".replace("-", "−")
+    text = format_number(value + 0.0, step, digits=digits).replace("-", "−")
     return text.rstrip("0").rstrip(".") if trim and "." in text else text

@@ -117,7 +117,7 @@ def _choose_range(champions: Iterable[Submission], others: Iterable[Submission],
 def choose_ticks(scores: Sequence[float]) -> list[float]:
     """Return three to seven round numbers, for axis ticks, that enclose all values."""
     low, high = min(scores), max(scores)
-    span = high - low or abs(high) or 1
+    span = max(high - low, 1e-12 * abs(high)) if high > low else abs(high) or 1  # finer steps would round to zero
     power = 10.0 ** floor(log10(span / 5))
     step = next((power * factor for factor in STEPS if power * factor * 5 >= span), power * STEPS[-1])
     first = floor(low / step)

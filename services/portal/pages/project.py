@@ -24,6 +24,7 @@ from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import read_revoked
 from services.portal.projection.reads.updates import list_updates
 from services.portal.schemas import Project, Submission, Terms
+from services.portal.sources import read_sources
 from services.portal.write_ups import read_write_up
 from zarathustra.chain.port import Deployment
 from zarathustra.core.project import RewardRule
@@ -69,6 +70,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "model": model,
         "updates": (await list_updates(connection, project, Part())).items,
         "write_up": await read_write_up(connection, project, denylist),
+        "sources": {} if project.competition else await read_sources(connection, project, denylist),
         "is_exportable": size <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),

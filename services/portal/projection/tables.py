@@ -199,6 +199,9 @@ ANNOUNCEMENT: Final = "announcement"
 ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
 EVALUATOR: Final = "evaluator"
+OWN_METRIC: Final = "own_metric"  # a Python evaluator's; up to 0.6.0, portals cached it as EVALUATOR without its unit
+EVALUATOR_SOURCE: Final = "evaluator_source"
+MODULE_SOURCE: Final = "module_source"  # the owner's model.py, by the CID of the published metadata
 PREPROCESSING: Final = "preprocessing"
 PROBLEM: Final = "problem"  # a sentence on the inputs and the target, by the CID of the preprocessing file
 DATA_FILES: Final = "data_files"  # the attachments that a preprocessing file names
@@ -234,6 +237,9 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
+    OWN_METRIC: projects.c.evaluator_cid,
+    EVALUATOR_SOURCE: projects.c.evaluator_cid,
+    MODULE_SOURCE: projects.c.published_metadata_cid,
     PREPROCESSING: files.c.preprocessing_cid,
     PROBLEM: files.c.preprocessing_cid,
     DATA_FILES: files.c.preprocessing_cid,

@@ -63,7 +63,8 @@ async def read_open(connection: AsyncConnection) -> Sequence[Project]:
         projects.c.status == ProjectStatus.OPEN.name, HAS_CONTEST, projects.c.open_until > newest
     )
     rows = (await connection.execute(query.where(IS_SHOWN).order_by(*order).limit(MAX_OFFERS))).mappings()
-    return [read_project(row) for row in rows]
+    # The table has only the maximum reward, of which a good champion may have left little.
+    return sorted(map(read_project, rows), key=lambda one: (one.token != COIN, one.token, -int(one.best_reward)))
 
 
 async def list_others(connection: AsyncConnection, limit: int) -> Sequence[Project]:

@@ -72,7 +72,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import Abstained, AttestationSigned
 from zarathustra.core.offers import Offer
-from zarathustra.core.project import ProjectStatus, SubmissionStatus
+from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
 from zarathustra.formats.measures import OWN_CODE, Ceilings, Measure
@@ -381,6 +381,7 @@ class _Files(NamedTuple):
     open_terms: bytes | None
     token: bytes | None
     data_files: bytes | None
+    own_metric: bytes | None
 
 
 def read_project(row: RowMapping) -> Project:
@@ -392,7 +393,8 @@ def read_project(row: RowMapping) -> Project:
 @lru_cache(MAX_KEPT)
 def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
     stored = msgspec.json.decode(document, type=Project)
-    measure = msgspec.json.decode(fetched.evaluator or b"null", type=Measure | None)
+    measure = msgspec.json.decode(fetched.own_metric or b"null", type=Measure | None)
+    measure = measure or msgspec.json.decode(fetched.evaluator or b"null", type=Measure | None)
     scale = msgspec.json.decode(fetched.preprocessing or b"null", type=float | None)
     data_files = msgspec.json.decode(fetched.data_files or b"null", type=DataFiles | None)
     if measure and data_files:
@@ -410,12 +412,21 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
         target_scale=scale,
         test_data=find_data_source(stored, measure),
     )
+    project = replace(project, champion_value=project.to_value(project.champion_score))
     offer = build_offer(stored, tip.block)
     if stored.competition is not None or (measure is not None and measure.test_rows is not None):
         return _add_competition_state(project, offer, tip)
-    if obstacle := offer.obstacle or find_ceiling(project, measure):
-        return replace(project, obstacle=obstacle)
-    return replace(project, reward=str(offer.reward), winners=offer.winners)
+    return _add_best_offer(replace(project, value_to_beat=project.to_value(project.score_to_beat)), offer)
+
+
+def _add_best_offer(project: Project, offer: Offer) -> Project:
+    """Return a continuous project with the reward that a perfect model earns now, or the reason why there is none."""
+    terms = project.terms
+    if project.measure is not None and project.champion_score is not None:
+        headroom = project.measure.find_headroom(project.champion_score, terms.min_gain)
+        rule, rate = RewardRule[terms.reward_rule], int(terms.reward_rate)
+        offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate)
+    return replace(project, obstacle=offer.obstacle, reward=str(offer.reward), winners=offer.winners)
 
 
 def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project:
@@ -459,18 +470,6 @@ async def read_units(connection: AsyncConnection, tokens: Iterable[str]) -> Mapp
     query = select(files.c.cid, files.c.document).where(files.c.kind == TOKEN, files.c.cid.in_(tokens))
     found = {row.cid: msgspec.json.decode(row.document, type=Token | None) for row in await connection.execute(query)}
     return {token: unit for token, unit in found.items() if unit is not None}
-
-
-def find_ceiling(project: Project, measure: Measure | None) -> str:
-    """Explain why no model can win if the score to beat exceeds the metric's maximum; otherwise return ""."""
-    if (
-        measure is None
-        or measure.best is None
-        or project.score_to_beat is None
-        or project.score_to_beat <= measure.best
-    ):
-        return ""
-    return "the champion is so good that no model can be better by as much as the project asks for"
 
 
 def _task_status() -> ColumnElement[str]:

@@ -8,13 +8,14 @@ from pathlib import Path
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.formatting.amounts import is_token_symbol
 from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.gateways.settings import InternalGatewaySettings
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.denylist import DenylistSettings
 from zarathustra.runtime.settings import Secret, setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(DenylistSettings, BusSettings):
+class Settings(InternalGatewaySettings, DenylistSettings, BusSettings):
     # Providers put API keys into URLs, and settings are logged.
     eth_rpc_urls: Secret | None = setting("RPC nodes, comma-separated, to check the database against", default=None)
     deployment_file: Path = setting("chain id and contract addresses, JSON")

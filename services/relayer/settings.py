@@ -7,12 +7,13 @@ from pathlib import Path
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import parse_amount
 from zarathustra.core.types import Address
+from zarathustra.gateways.settings import InternalGatewaySettings
 from zarathustra.runtime.denylist import DenylistSettings
 from zarathustra.runtime.settings import Secret, setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(DenylistSettings):
+class Settings(InternalGatewaySettings, DenylistSettings):
     # Providers put API keys into URLs, and settings are logged.
     eth_rpc_urls: Secret = setting("RPC nodes, comma-separated, in failover order")
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")

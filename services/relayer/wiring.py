@@ -69,10 +69,11 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     record = load_record(settings.deployment_file)
     key = load_ecdsa_keystore(settings.relayer_key_file, settings.relayer_key_password.reveal())
     networks = [ip_network(one) for one in settings.peer_networks]
+    internal_urls = settings.parse_internal_gateways()
     async with AsyncExitStack() as stack:
         enter = stack.enter_async_context
         rpc = await enter(open_nodes(settings.eth_rpc_urls, record, runtime.metrics))
-        pool = await enter(open_pool(rpc, record.deployment, may_be_local=False, networks=networks))
+        pool = await enter(open_pool(rpc, record.deployment, networks=networks, internal_urls=internal_urls))
         evaluator = await enter(EvaluatorClient(settings.evaluator_address))
         ipfs = await enter(Fetcher(list_endpoints(settings.ipfs_api_url))) if settings.ipfs_api_url else None
         artefacts = GatewayFetcher(pool, ipfs, settings.data_dir / "downloads")

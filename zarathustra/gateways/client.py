@@ -5,7 +5,7 @@ limits every response in size and time. It sends a gateway nothing before the ha
 """
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from typing import Final, Protocol, Self, Unpack
@@ -58,10 +58,20 @@ class GatewayClient:
     """Sends requests to the gateways of one deployment. Open it with `async with`. Safe for concurrent use.
 
     `may_be_local` also allows loopback addresses, and `networks` allows these address ranges. Either of them allows
-    plain HTTP. All methods raise Retry(GATEWAY_FAILED), or Retry(WRONG_GATEWAY) if the handshake does not match.
+    plain HTTP. `internal_urls` replaces published URLs, for gateways that run on the caller's own server.
+
+    All methods raise Retry(GATEWAY_FAILED), or Retry(WRONG_GATEWAY) if the handshake does not match.
     """
 
-    def __init__(self, domain: Domain, *, may_be_local: bool = False, networks: Sequence[IpNetwork] = ()) -> None:
+    def __init__(
+        self,
+        domain: Domain,
+        *,
+        may_be_local: bool = False,
+        networks: Sequence[IpNetwork] = (),
+        internal_urls: Mapping[str, str] | None = None,
+    ) -> None:
+        self._internal_urls = internal_urls or {}
         self._domain = domain
         self._allows_http = may_be_local or bool(networks)
         # No limit on connections: otherwise stalling peers could hold them all.
@@ -91,15 +101,15 @@ class GatewayClient:
     ) -> Response:
         """Check the handshake, and then send a request like `HttpClient.request`."""
         await self.verify(peer, tries=tries)
-        with self._reach(peer):
-            response = await self._http.request(method, peer.url + path, max_bytes=max_bytes, tries=tries, **options)
+        with self._reach(peer) as url:
+            response = await self._http.request(method, url + path, max_bytes=max_bytes, tries=tries, **options)
         return Response(response.status, response.body, response.headers)
 
     async def fetch_handshake(self, peer: Peer, tries: int) -> Handshake:
         """Request a peer's handshake, without the cache and without comparing it with the chain."""
-        with self._reach(peer):
+        with self._reach(peer) as url:
             response = await self._http.request(
-                "GET", peer.url + HANDSHAKE_PATH, max_bytes=MAX_HANDSHAKE_BYTES, tries=tries, seconds=HANDSHAKE_SECONDS
+                "GET", url + HANDSHAKE_PATH, max_bytes=MAX_HANDSHAKE_BYTES, tries=tries, seconds=HANDSHAKE_SECONDS
             )
         if response.status != HTTPStatus.OK:
             raise Retry(Reason.GATEWAY_FAILED, "the handshake was refused", url=peer.url, status=response.status)
@@ -109,13 +119,13 @@ class GatewayClient:
             raise Retry(Reason.WRONG_GATEWAY, "the server at this URL is not a gateway", url=peer.url) from error
 
     @contextmanager
-    def _reach(self, peer: Peer) -> Iterator[None]:
-        """Refuse plain HTTP on a public network, and turn a failed request into Retry(GATEWAY_FAILED)."""
+    def _reach(self, peer: Peer) -> Iterator[str]:
+        """Yield the URL to call. Plain HTTP on a public network and a failed request raise Retry(GATEWAY_FAILED)."""
         url = peer.url
         if not (url.startswith("https://") or self._allows_http):
             raise Retry(Reason.GATEWAY_FAILED, "a gateway on a public network must use HTTPS", url=url)
         try:
-            yield
+            yield self._internal_urls.get(url, url)
         except HttpError as error:
             if error.is_timeout:
                 raise Retry(Reason.GATEWAY_FAILED, "the gateway did not respond in time", url=url) from error

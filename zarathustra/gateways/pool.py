@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from random import Random, SystemRandom
 from typing import Final
@@ -49,7 +49,12 @@ class GatewayPool:
 
 @asynccontextmanager
 async def open_pool(
-    rpc: Rpc, deployment: Deployment, *, may_be_local: bool = False, networks: Sequence[IpNetwork] = ()
+    rpc: Rpc,
+    deployment: Deployment,
+    *,
+    may_be_local: bool = False,
+    networks: Sequence[IpNetwork] = (),
+    internal_urls: Mapping[str, str] | None = None,
 ) -> AsyncIterator[GatewayPool]:
     """Connect to a deployment's gateways, of which there may be none. The options are those of `GatewayClient`."""
     sets, urls = ChainTaskReader(rpc, deployment), GatewaysReader(rpc, deployment)
@@ -58,5 +63,7 @@ async def open_pool(
         return Directory() if deployment.gateways is None else await fetch_directory(sets, urls.fetch_urls)
 
     domain = Domain(deployment.chain_id, deployment.attestation_center)
-    async with GatewayClient(domain, may_be_local=may_be_local, networks=networks) as client:
+    async with GatewayClient(
+        domain, may_be_local=may_be_local, networks=networks, internal_urls=internal_urls
+    ) as client:
         yield GatewayPool(client, read_directory)

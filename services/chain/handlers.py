@@ -1,6 +1,7 @@
 """The chain's JSON-RPC endpoint, which passes filtered requests on to geth."""
 
 import asyncio
+from collections.abc import Callable
 from http import HTTPStatus
 from typing import Final
 from weakref import WeakValueDictionary
@@ -10,10 +11,12 @@ from aiohttp import web
 from services.chain.geth import GethRpc
 from services.chain.requests import Request, filter_request
 from services.chain.settings import Settings
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.chain.nodes.rpc import ALL_LOGS_HEADER
+from zarathustra.core.errors import Invalid, Outage, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.web.body import find_status, read_within
+from zarathustra.runtime.web.problems import respond_with_outage
 
 MAX_BODY_BYTES: Final = 512 * 1024  # geth accepts transactions of 128 KiB, and they arrive in hexadecimal
 MAX_RESPONSE_BYTES: Final = 8 << 20  # to a visitor
@@ -28,7 +31,10 @@ CORS: Final = {"Access-Control-Allow-Origin": "*", "Access-Control-Allow-Headers
 class RpcHandler:
     """Serves JSON-RPC. Requests that came through the reverse proxy are rate-limited by their IP address."""
 
-    def __init__(self, geth: GethRpc, settings: Settings) -> None:
+    def __init__(
+        self, geth: GethRpc, settings: Settings, get_outage: Callable[[], Outage | None] = lambda: None
+    ) -> None:
+        self._get_outage = get_outage
         self._geth = geth
         self._header = settings.client_address_header
         self._calls = RateLimiter(settings.calls_per_minute)
@@ -37,9 +43,16 @@ class RpcHandler:
         self._slots = asyncio.Semaphore(VISITOR_SLOTS)
 
     def build_routes(self) -> list[web.RouteDef]:
-        return [web.post("/", self._on_request), web.options("/", _on_preflight)]
+        return [web.post("/", self._on_request), web.options("/", _on_preflight), web.get("/outage", self._on_outage)]
+
+    async def _on_outage(self, request: web.Request) -> web.Response:
+        """Tell the reverse proxy whether the chain is the reason why another service is down."""
+        outage = self._get_outage()
+        return respond_with_outage(request, outage) if outage else web.Response(status=HTTPStatus.NO_CONTENT)
 
     async def _on_request(self, request: web.Request) -> web.Response:
+        if outage := self._get_outage():  # reads too, or a client would wait for a block that never comes
+            return respond_with_outage(request, outage)
         try:
             async with asyncio.timeout(REQUEST_SECONDS):
                 return await self._forward(request)
@@ -82,7 +95,7 @@ class RpcHandler:
 
 async def _respond(request: web.Request, body: bytes) -> web.Response:
     """Send a response within the caller's turn and time limit, so that unread ones cannot fill the memory."""
-    response = web.Response(body=body, content_type="application/json", headers=CORS)
+    response = web.Response(body=body, content_type="application/json", headers=CORS | {ALL_LOGS_HEADER: "true"})
     try:
         await response.prepare(request)
         await response.write_eof()

@@ -16,6 +16,7 @@ from typing import Final
 from services.chain.genesis import build_genesis
 from services.chain.geth import Geth, GethRpc
 from services.chain.journal import Document, Journal
+from services.chain.outages import build_outage, validate_disk
 from services.chain.settings import Settings
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.nodes.quantities import format_data, format_quantity
@@ -34,20 +35,13 @@ BEACON_ROOT: Final = format_data(bytes(32))  # there is no beacon chain
 class Producer:
     """The only block producer of a chain. Its methods raise Retry if geth or the disk fails."""
 
-    def __init__(self, rpc: GethRpc, journal: Journal, max_outage_days: int) -> None:
+    def __init__(self, rpc: GethRpc, journal: Journal) -> None:
         self.rpc = rpc
-        self._max_outage_days = max_outage_days
         self._journal = journal
 
     async def produce(self, now_s: int) -> None:
-        """Add a block with the pending transactions. Timestamps increase even if the clock goes back.
-
-        Raises Invalid(BAD_SETTING) if the clock is implausibly far ahead, which would end every competition for good.
-        """
+        """Add a block with the pending transactions. Timestamps increase even if the clock goes back."""
         head = await fetch_head(self.rpc)
-        if head.number and (days := (now_s - head.timestamp_s) // 86_400) > self._max_outage_days:
-            advice = "correct the clock, or raise MAX_OUTAGE_DAYS if it is right"
-            raise Invalid(Reason.BAD_SETTING, f"the clock is {days} days ahead of the latest block: {advice}")
         block = await self._build(head, now_s)
         await self._execute(block)  # first, because an invalid block in the journal would halt the chain for good
         await asyncio.to_thread(self._journal.append, head.number + 1, block)
@@ -99,6 +93,7 @@ def _validate_status(status: Document) -> None:
 async def open_producer(settings: Settings) -> AsyncIterator[Producer]:
     """Create or recover the chain in DATA_DIR. A database that geth cannot use is rebuilt from the journal."""
     settings.data_dir.mkdir(parents=True, exist_ok=True)
+    validate_disk(settings.data_dir)
     geth = Geth(settings.geth, settings.data_dir / DATABASE_FOLDER)
     async with AsyncExitStack() as stack:
         journal = stack.enter_context(closing(Journal(settings.data_dir / JOURNAL_FILE)))
@@ -107,7 +102,7 @@ async def open_producer(settings: Settings) -> AsyncIterator[Producer]:
             producer = await stack.enter_async_context(_recover(geth, journal, settings))
         except Retry as error:
             if shutil.disk_usage(settings.data_dir).free < REBUILD_BYTES:
-                raise Retry(Reason.STORE_FULL, "geth cannot start, and the disk is almost full") from error
+                raise build_outage(Reason.STORE_FULL, "the server's disk is almost full", "free some space") from error
             if error.reason is not Reason.RPC_ERROR:  # geth was killed, which says nothing about its database
                 raise
             get_logger().warning("Rebuilding geth's database from the journal", error=str(error))
@@ -120,7 +115,7 @@ async def open_producer(settings: Settings) -> AsyncIterator[Producer]:
 @asynccontextmanager
 async def _recover(geth: Geth, journal: Journal, settings: Settings) -> AsyncIterator[Producer]:
     async with geth.run(settings.chain_id) as rpc:
-        producer = Producer(rpc, journal, settings.max_outage_days)
+        producer = Producer(rpc, journal)
         await producer.replay()
         yield producer
 

@@ -72,6 +72,10 @@ LATE = {AGE: "1200x90", **wait("catch-up", "rpc_error", "indexer")}
 HISTORIES: Mapping[str, History] = {
     "VotesNotCounted in a row": History({MISSED: "3x90", SCORE: "97x90"}, {MISSED: "2x90", SCORE: "98x90"}),
     "VotesNotCounted mostly": History({MISSED: "2x90", SCORE: "30x90"}, {MISSED: "0x90", SCORE: "30x90"}),
+    "ChainStopped by the disk": History(wait("blocks", "store_full", "chain"), wait("start", "starting", "chain")),
+    "ChainStopped by the clock": History(wait("blocks", "bad_setting", "chain"), wait("start", "bad_setting")),
+    "ChainTimeJumped": count("zarathustra_chain_time_gap_seconds", JOB, many="4x80 7200x10", few="4x80 120x10"),
+    "ChainTimeJumped and the clock is back": count("zarathustra_chain_time_lead_seconds", JOB, many="7200-45x90"),
     "Slashed": count("eigen_slashing_status", JOB, many="0x80 1x10", few="0x90"),
     "NotInOperatorSet": count("zarathustra_validator_in_operator_set", 'status="JAILED"', many="0x90"),
     "OutOfGas": count("zarathustra_aggregator_affordable_tasks", 'role="signing"', many="2x90", few="3x90"),

@@ -3,7 +3,7 @@
 from typing import Any
 
 from zarathustra.cli.reverts import explain_revert
-from zarathustra.core.errors import Missing, Retry, ZarathustraError
+from zarathustra.core.errors import Missing, Outage, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 
 FAILED = 1
@@ -37,5 +37,5 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
 def _list_explanations(error: ZarathustraError) -> list[str]:
     # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
     general = "" if error.reason in (Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY) else error.reason.long
-    general = "" if isinstance(error, Missing) else general
+    general = "" if isinstance(error, Missing | Outage) else general
     return [text for text in (general, explain_revert(error), *getattr(error, "__notes__", ())) if text]

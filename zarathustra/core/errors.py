@@ -3,6 +3,7 @@
 - `Retry`: a temporary failure, such as a node that is down or a block that has not arrived. The consumer loop requeues
   the record and dead-letters it after the last delivery attempt. The aggregator waits instead.
 - `TooEarly`: a Retry that does not count as a failure.
+- `Outage`: a Retry whose message is written for a network's users.
 - `Invalid`: the input is wrong and will stay wrong. The record is dead-lettered at once.
 - `Unknown`: an Invalid that a newer release may have sent. On topics that only our own services write, the record is
   skipped and counted.
@@ -47,6 +48,10 @@ class TooEarly(Retry):
 
     The code that raises this limits the retries, by raising Invalid once its deadline has passed.
     """
+
+
+class Outage(Retry):
+    """A server cannot work for now. The message names the cause and has no secret, so services pass it on to users."""
 
 
 class Invalid(ZarathustraError):  # noqa: N818

@@ -59,6 +59,7 @@ BYTES_PER_SECOND: Final = 1 << 17  # the relayer aborts slower downloads
 MAX_DETAIL: Final = 400  # characters of the relayer's text
 WITHDRAWAL_SECONDS: Final = 365 * 86_400  # a withdrawal may be signed long before the prize is paid
 RATE_LIMIT_DELAYS: Final = (1, 4, 15, 20, 25)  # seconds; together they outlast the window of a minute
+UNKNOWN_ERROR: Final = "the relayer sent an unknown error"
 MAX_POSTDATING: Final = 3  # seconds
 
 Sign = Callable[[Digest], EcdsaSignature]
@@ -252,11 +253,13 @@ class RelayerClient:
             raise Retry(Reason.RELAYER_FAILED, "the relayer did not respond", **facts) from error
 
     def _parse_error(self, status: int, content: bytes) -> Invalid | Retry:
+        problem = _Problem()
         try:
             problem = decode(_Problem, content)
             reason = Reason.from_code(problem.reason)
-        except (Invalid, KeyError):  # a proxy's error page
-            return Retry(Reason.RELAYER_FAILED, "the relayer sent an unknown error", relayer=self.url, status=status)
+        except (Invalid, KeyError):  # a proxy's error page, or the cause of an outage
+            text = f"the relayer cannot respond now: {_clean(problem.message)}" if problem.message else UNKNOWN_ERROR
+            return Retry(Reason.RELAYER_FAILED, text, relayer=self.url, status=status)
         if status >= 500 or reason is Reason.TOO_MANY_REQUESTS:
             text = f"the relayer cannot respond now: {_clean(problem.message)}"
             return Retry(Reason.RELAYER_FAILED, text, relayer=self.url, status=status)

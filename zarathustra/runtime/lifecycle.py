@@ -21,13 +21,14 @@ from typing import TypeVar
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.errors import Invalid, Outage, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import DRAINING, Health
 from zarathustra.runtime.http import MAX_BODY_BYTES, build_app, serve_http
 from zarathustra.runtime.settings import list_unknown, load_settings, public_fields
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.watchdog import Watchdog
+from zarathustra.runtime.web.problems import respond_with_outage
 from zarathustra.telemetry.log import Logger, configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer, open_tracer
@@ -41,6 +42,12 @@ SETTING_REASONS = frozenset({Reason.BAD_SETTING, Reason.WRONG_DEPLOYMENT, Reason
 TURN_SECONDS = 180.0  # heartbeat timeout of a loop; a rebalance or an RPC failover can take a minute
 START_AGAIN_SECONDS = 3.0  # retry in-process, to avoid a storm of restarts when Kafka comes back
 DRAIN_SECONDS = 8.0  # below the 30 s of Kubernetes and the 10 s of the devnet, after which they kill
+STARTING = "the service is still starting. Try again in a few minutes"
+START_OBSTACLES = {
+    Reason.STORE_FULL: "the service cannot start because the server's disk is full",
+    Reason.BUS_UNREACHABLE: "the service is still starting, and waits for its Kafka broker",
+    Reason.RPC_UNREACHABLE: "the service is still starting, and waits for the chain, which does not respond",
+}
 
 
 def now_ms() -> int:
@@ -187,10 +194,16 @@ async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runti
     log, health = get_logger(component=service), Health()
     log.info("Settings loaded", **public_fields(settings))
     health.wait_for("start", "starting")
+    outage = Outage(Reason.UNAVAILABLE, STARTING)
+
+    async def on_early_request(request: web.Request) -> web.Response:
+        """Ask a client to come back. It would take the status 404 for a wrong URL or a missing file."""
+        return respond_with_outage(request, outage)
+
     async with AsyncExitStack() as stand_in:
         listen = getattr(settings, "http_listen", "127.0.0.1:0")
         with suppress(OSError):  # a command may run next to its service; `serve` reports a port in use
-            app = build_app(health, Metrics(service), [web.route("*", "/{path:.*}", _on_early_request)])
+            app = build_app(health, Metrics(service), [web.route("*", "/{path:.*}", on_early_request)])
             await stand_in.enter_async_context(serve_http(app, listen))
         while not stop.is_set():
             runtime = Runtime(service, stop=stop, tracer=tracer, stand_in=stand_in)
@@ -200,14 +213,16 @@ async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runti
             except Retry as error:
                 if runtime.has_begun:
                     raise
+                outage = _explain_wait(error)
                 is_new = health.wait_for("start", error.reason.code)  # warn only once, as an outage may be long
                 (log.warning if is_new else log.debug)("Start waits", reason=error.reason.code, error=str(error))
                 await pause(stop, START_AGAIN_SECONDS)
 
 
-async def _on_early_request(_request: web.Request) -> web.Response:
-    """Ask a client to come back. It would take the status 404 for a wrong URL or a missing file."""
-    return web.Response(status=503, text="the service is starting")
+def _explain_wait(error: Retry) -> Outage:
+    """Tell users why the start waits. The text of any other error than an Outage may name an internal server."""
+    message = error.message if isinstance(error, Outage) else START_OBSTACLES.get(error.reason, STARTING)
+    return Outage(Reason.UNAVAILABLE, message)
 
 
 async def _as_coroutine(job: Job) -> None:

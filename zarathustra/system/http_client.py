@@ -5,6 +5,7 @@ It follows no redirects, keeps no cookies, ignores proxy variables, and decompre
 
 import asyncio
 import errno
+import json
 import re
 import socket
 import ssl
@@ -30,6 +31,7 @@ TRANSIENT_STATUSES: Final = frozenset({408, 429, 502, 503, 504})
 MAX_ERROR_BYTES: Final = 16_384  # the rest of an error page is not read
 JSON_HEADERS: Final = {"Content-Type": "application/json"}
 MAX_CAUSE: Final = 200
+MAX_MESSAGE: Final = 300
 MAX_LOOKUPS: Final = 512  # more than there can be gateways; threads start only when needed
 # A connection is idle during an evaluation or a long poll. TCP keepalive detects a dead host within 25 s.
 KEEPALIVE: Final = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
@@ -85,6 +87,16 @@ class Response:
         """The seconds that the server asks us to wait, or zero."""
         text = self.headers.get("Retry-After", "")
         return int(text) if re.fullmatch("[0-9]{1,6}", text) else 0
+
+
+def find_problem_message(headers: Mapping[str, str], body: bytes) -> str:
+    """Return the `message` with which one of our servers explains an error, or "" for any other response."""
+    if headers.get("Content-Type", "").startswith("application/problem+json"):
+        with suppress(ValueError, RecursionError):
+            match json.loads(body):
+                case {"message": str(message)} if message.isprintable():
+                    return message[:MAX_MESSAGE]
+    return ""
 
 
 class ResponseTooLargeError(ValueError):

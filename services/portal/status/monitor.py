@@ -20,7 +20,8 @@ from services.portal.status.chain import ChainStatus, StatusReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import Domain
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Outage, Retry
+from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId
 from zarathustra.gateways.client import GatewayClient
@@ -33,11 +34,18 @@ from zarathustra.system.loop_clock import get_time
 ROUND_SECONDS: Final = 20.0  # a round asks each gateway, and usually makes no RPC call
 CHAIN_SECONDS: Final = 360.0  # between readings of the chain, which take about ten calls
 MAX_FAILURES: Final = 3  # rounds in a row; one failed RPC request must not wake anybody
+START_SECONDS: Final = 180.0  # all services of a private network start together with its website
+START_ROUND_SECONDS: Final = 2.0
+STARTING: Final = "The network is still starting. Try again in a few minutes."
+NO_CHAIN: Final = "The chain does not respond, so nobody can publish or enter now. Tell the server's administrator."
 NO_NODE: Final = "This website has no RPC node, so it cannot check operators and funds."
 
 
 class StatusMonitor:
-    """Checks the network in rounds. `status` is the latest result, and `announce` is called when a check changes."""
+    """Checks the network in rounds. `status` is the latest result, and `announce` is called when a check changes.
+
+    On a private network, `notice` tells the visitors of every page why it does not work.
+    """
 
     def __init__(
         self,
@@ -50,13 +58,17 @@ class StatusMonitor:
         announce: Callable[[], None],
     ) -> None:
         self.status = NetworkStatus(can_pay=False, checked_at=None, checks=())
+        self.notice = ""
+        self._is_private = settings.private_network
+        self._starting_until = get_time() + START_SECONDS if self._is_private else -math.inf
         self._database = database
         self._relayers = relayers
         self._runtime = runtime
         self._announce = announce
         self._reader = None if rpc is None else StatusReader(rpc, deployment, settings.tokens)
         self._domain = Domain(deployment.chain_id, deployment.attestation_center)
-        self._client = GatewayClient(self._domain, networks=[ip_network(one) for one in settings.peer_networks])
+        networks = [ip_network(one) for one in settings.peer_networks]
+        self._client = GatewayClient(self._domain, networks=networks, internal_urls=settings.parse_internal_gateways())
         # Only a network with a shared Kafka cluster and store works without gateways.
         self._is_shared = deployment.gateways is None or bool(settings.public_upload_url)
         self._chain: ChainStatus | None = None
@@ -82,10 +94,23 @@ class StatusMonitor:
                 self._failures = 0
             except (Retry, Invalid) as error:
                 self._failures += 1
-                if self._failures >= MAX_FAILURES:  # the error's text may name the node, so it is not published
-                    text = f"This website cannot read the chain ({error.reason.code})."
-                    self._publish([StatusCheck("chain", CheckState.FAILING, text)])
-            await asyncio.sleep(ROUND_SECONDS)
+                self._publish_failure(error)
+            await asyncio.sleep(START_ROUND_SECONDS if self._is_starting else ROUND_SECONDS)
+
+    @property
+    def _is_starting(self) -> bool:
+        return get_time() < self._starting_until
+
+    def _publish_failure(self, error: Retry | Invalid) -> None:
+        """Publish that the chain cannot be read. Only our own chain is quoted, since an error may name a provider."""
+        notice = ""
+        if self._is_private and isinstance(error, Outage):
+            notice = f"{capitalize(error.message)}."
+        elif self._is_private and error.reason is Reason.RPC_UNREACHABLE:
+            notice = NO_CHAIN
+        if notice or self._failures >= MAX_FAILURES:
+            text = notice or f"This website cannot read the chain ({error.reason.code})."
+            self._publish([StatusCheck("chain", CheckState.FAILING, text)], notice)
 
     async def _check(self) -> list[StatusCheck]:
         servers = [StatusCheck("quorum", CheckState.FAILING, NO_NODE)]
@@ -96,7 +121,8 @@ class StatusMonitor:
         return [checks.check_chain(progress, self._runtime.now_ms() // 1_000), *servers, checks.check_tasks(progress)]
 
     async def _check_servers(self, reader: StatusReader) -> list[StatusCheck]:
-        if self._chain is None or get_time() >= self._read_at + CHAIN_SECONDS:
+        is_due = self._is_private or get_time() >= self._read_at + CHAIN_SECONDS  # calls to our own chain are free
+        if self._chain is None or is_due:
             self._chain, self._read_at = await reader.refresh(), get_time()
         chain, peers = self._chain, self._chain.directory.peers
         probes = dict(zip(peers, await asyncio.gather(*map(self._probe, peers)), strict=True))
@@ -127,11 +153,14 @@ class StatusMonitor:
             return frozenset(), "is not its operator's gateway" if is_wrong else "does not respond"
         return (operators, "") if handshake.is_ready else (frozenset(), "waits for its broker, store or RPC node")
 
-    def _publish(self, found: Sequence[StatusCheck]) -> None:
-        can_pay, before = all(one.state is not CheckState.FAILING for one in found), self.status.checks
+    def _publish(self, found: Sequence[StatusCheck], notice: str = "") -> None:
+        can_pay, before = all(one.state is not CheckState.FAILING for one in found), (self.status.checks, self.notice)
+        if can_pay:
+            self._starting_until = -math.inf
+        self.notice = notice or (STARTING if self._is_starting else "")
         self.status = NetworkStatus(can_pay, to_time(self._runtime.now_ms()), tuple(found))
         self._failing.clear()
         for one in found:
             self._failing.labels(check=one.name).set(one.state is CheckState.FAILING)
-        if self.status.checks != before:
+        if (self.status.checks, self.notice) != before:
             self._announce()

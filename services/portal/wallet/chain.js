@@ -106,9 +106,16 @@ export async function reconnect(provider, network) {
 }
 
 export function connectWithKey(key, network) {
-  const transport = fallback(network.rpcUrls.map((url) => http(url)));
+  const transport = fallback(network.rpcUrls.map((url) => http(url, { onFetchResponse: throwOutage })));
   const client = createClient({ transport, account: privateKeyToAccount(key), ccipRead: false });
   return new Wallet(client, client.account.address, network);
+}
+
+// A private network's server says why its chain is unavailable, for example because the disk is full.
+async function throwOutage(response) {
+  if (!response.headers.get("Content-Type")?.startsWith("application/problem+json")) return;
+  const { message } = await response.clone().json();
+  if (message) throw Object.assign(new Error(`The network is unavailable: ${message}.`), { isOutage: true });
 }
 
 async function switchChain(provider, { chainId, rpcUrls }) {
@@ -328,6 +335,8 @@ export function explain(error) {
   const find = (test) => (error.walk ? error.walk(test) : test(error) && error);
   if (isRejection(error)) return "You rejected the request in your wallet, so it was not sent.";
   if (find((cause) => cause instanceof InsufficientFundsError)) return "Your account has too little ETH for this.";
+  const outage = find((cause) => cause.isOutage);
+  if (outage) return outage.message;
   if (find((cause) => cause instanceof HttpRequestError)) {
     return "The network's node does not respond to this browser. Try again, or use the command line.";
   }

@@ -12,8 +12,9 @@ from contextvars import ContextVar
 from email.utils import parsedate_to_datetime
 from typing import Any, Final, NamedTuple
 
-from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.errors import Invalid, Outage, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
+from zarathustra.system.http_client import find_problem_message
 
 REVERT_CODE: Final = 3  # geth, reth, anvil: "execution reverted", with the revert data in `data`
 VM_ERROR_CODE: Final = -32015  # Nethermind: the revert data is embedded in the text of `data`
@@ -23,7 +24,9 @@ ACCESS_ERRORS: Final = {  # by HTTP status, for a response that is not JSON-RPC
     401: "the RPC endpoint rejects the API key or password: check it in the URL",
     403: "the RPC endpoint denies access: check the API key, and the allowed host names (geth: --http.vhosts)",
     404: "this URL is not an RPC endpoint: check its path and its API key",
+    **dict.fromkeys((502, 503, 504), "the RPC node behind this URL is stopped, overloaded or still starting"),
 }
+NOT_FOUND: Final = 404
 UNAVAILABLE: Final = 503  # counts as a rate limit if it has a Retry-After header
 MAX_MESSAGE_LENGTH: Final = 200
 MAX_RETRY_AFTER_S: Final = 3_600.0  # a bad header must not disable an endpoint for days
@@ -116,10 +119,12 @@ def build_body(calls: Sequence[Call]) -> Any:
 
 
 def parse_response(status: int, headers: Mapping[str, str], content: bytes) -> Any:
-    """Parse the JSON body of an HTTP response, whatever its status. Raises RateLimited or Retry(RPC_ERROR)."""
+    """Parse the JSON body of an HTTP response, whatever its status. Raises RateLimited, Outage or Retry."""
     retry_after_s = parse_retry_after(headers.get("Retry-After"), headers.get("Date", ""))
     if status == TOO_MANY_REQUESTS or (status == UNAVAILABLE and retry_after_s is not None):
         raise RateLimited("too many requests", retry_after_s, status=status)
+    if status != NOT_FOUND and (message := find_problem_message(headers, content)):  # from a private network's server
+        raise Outage(Reason.RPC_UNREACHABLE, message, status=status)
     try:
         answer = json.loads(content)
     except (ValueError, RecursionError) as error:

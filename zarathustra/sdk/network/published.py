@@ -1,17 +1,18 @@
 """The network file that a website publishes: its download, and the check that it holds no API key."""
 
+from http import HTTPStatus
 from ipaddress import ip_address
 from typing import Final
 
 from yarl import URL
 
 from zarathustra.core.config_files import decode_text
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Outage, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import is_allowed_host
 from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, Network, NetworkFile, parse_network_file
 from zarathustra.store.endpoints import is_loopback
-from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpError, Timeouts
+from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpError, Timeouts, find_problem_message
 
 FILE_NAME: Final = "network.json"
 RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
@@ -95,8 +96,11 @@ async def _download(url: URL) -> bytes:
     except HttpError as error:
         kind, reason = (Retry, Reason.UNAVAILABLE) if error.is_transient else (Invalid, Reason.BAD_SETTING)
         raise kind(reason, "cannot download the network file", url=url, cause=error.cause) from error
+    message = find_problem_message(response.headers, response.body)
     if response.status in TRANSIENT_STATUSES:
-        raise Retry(Reason.UNAVAILABLE, "the website is not ready", url=url, status=response.status)
+        raise Outage(Reason.UNAVAILABLE, message or "the website is not ready", url=url, status=response.status)
+    if message and response.status != HTTPStatus.NOT_FOUND:
+        raise Invalid(Reason.BAD_SETTING, message, url=url, status=response.status)
     if not response.is_success:
         advice = "pass the URL of the website's home page, as a browser shows it"
         raise Invalid(Reason.BAD_SETTING, f"there is no network file at {url}: {advice}", status=response.status)

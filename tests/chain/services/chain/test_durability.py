@@ -177,11 +177,9 @@ async def test_visitor_can_only_read_and_pay_within_its_rate_limit(settings: Set
             assert (await client.post("/", json=5 * [large], headers={"X-Forwarded-For": "192.0.2.8"})).status == 413
 
 
-async def test_wrong_clock_killed_start_and_full_disk_change_nothing(settings, tmp_path, monkeypatch) -> None:
+async def test_killed_start_and_full_disk_change_nothing(settings, tmp_path, monkeypatch) -> None:
     async with open_producer(settings) as producer:
         await producer.produce(10**9)
-        with pytest.raises(Invalid, match="31 days ahead"):
-            await producer.produce(10**9 + 31 * 86_400)
     (failing := tmp_path / "failing").touch(mode=0o755)
     for script, needed, cause in (("kill -9 $$", 0, "did not start"), ("exit 1", 2**70, "almost full")):
         failing.write_text(f"#!/bin/sh\n{script}\n")

@@ -395,3 +395,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lost a bond"
           runbook: docs/guides/runbooks.md#relayerlostbond
+  - name: zarathustra-private-chain
+    rules:
+      - alert: ChainStopped
+        expr: >-
+          label_replace(zarathustra_chain_waiting_for{reason="store_full"}, "cause", "a full disk", "", "")
+          or label_replace(zarathustra_chain_waiting_for{reason="bad_setting"}, "cause", "a clock jump", "", "")
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the chain adds no blocks because of {{ $labels.cause }}"
+          runbook: docs/guides/runbooks.md#chainstopped
+      - alert: ChainTimeJumped
+        expr: zarathustra_chain_time_gap_seconds > 600 or zarathustra_chain_time_lead_seconds > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "an outage or a wrong clock has moved the chain's time by {{ $value | humanizeDuration }}"
+          runbook: docs/guides/runbooks.md#chaintimejumped

@@ -6,6 +6,7 @@ from typing import Final
 from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import decline
 from services.relayer.revisions import Revision, read_revision, replacing
+from services.relayer.takedown import Takedowns
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
@@ -30,16 +31,18 @@ SIMILAR_SCRIPTS: Final = frozenset({"LATIN", "CYRILLIC", "GREEK"})
 class DisplayNames:
     """The display names of all accounts."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, takedowns: Takedowns) -> None:
+        self._takedowns = takedowns
         self._context = context
         self._database = context.database
         self._quota = DailyQuota(context.settings.entries_per_client, "names")
 
     def accept(self, request: NameRequest, client: str) -> None:
-        """Set or remove an account's name. Raises Invalid if it is malformed or taken."""
+        """Set or remove an account's name. Raises Invalid if it is malformed, taken or on the denylist."""
         account, normalized = request.account, normalize_name(request.name) or None
         validate_name(request.name)
         require_signer(account, self._context.digests.name(request.name, request.time), request.signature)
+        self._takedowns.validate_names(account, [request.name])
         known = read_revision(self._context, "SELECT name, time FROM names WHERE account = ?", account)
         if known == (new := Revision(request.name, request.time)):  # a replay must not use up the author's quota
             return
@@ -59,6 +62,7 @@ class DisplayNames:
         """Set or remove the names of the people who share an account. Raises Invalid if they are malformed."""
         validate_members(request.names)
         require_signer(request.account, self._context.digests.team(request.members, request.time), request.signature)
+        self._takedowns.validate_names(request.account, request.names)
         known = read_revision(self._context, "SELECT members, time FROM teams WHERE account = ?", request.account)
         if known == (new := Revision(request.members, request.time)):
             return

@@ -72,9 +72,9 @@ class Relayer:
         self.rankings = Rankings(context, self.leaderboards, self.models)
         self.withdrawals = Withdrawals(context, self.models, self.bonds)
         self.releases = Releases(context, self.bonds, upload_test_set)
-        self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
         self.takedowns = Takedowns(context, self.leaderboards)
+        self.names = DisplayNames(context, self.takedowns)
         self.write_ups = WriteUps(context, self.takedowns)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,

@@ -1,12 +1,14 @@
 """Applies the denylist to the relayer. Entries that it has accepted are still claimed, revealed and paid."""
 
 import asyncio
+from collections.abc import Iterable
 from typing import Final
 
 from services.relayer.context import Context
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.policy import decline
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.messages import MEMBER_SEPARATOR, normalize_name
 from zarathustra.runtime.denylist import Denylist, open_denylist
 from zarathustra.store.unixfs import compute_cid
 
@@ -14,11 +16,13 @@ TAKEN_DOWN: Final = "the relayer has taken this competition down"
 
 
 class Takedowns:
-    """Refuses listed competitions and files with RELAYER_DECLINED, which clients of all releases understand."""
+    """Refuses listed competitions, files and names with RELAYER_DECLINED, which clients of all releases understand."""
 
     def __init__(self, context: Context, leaderboards: Leaderboards) -> None:
         self._denylist = open_denylist(context.settings, context.runtime.metrics)
         self._leaderboards = leaderboards
+        self._database = context.database
+        self._removed_names = frozenset[str]()
 
     @property
     def denylist(self) -> Denylist:
@@ -36,8 +40,31 @@ class Takedowns:
         if denylist.files and denylist.has_file(await asyncio.to_thread(compute_cid, content)):
             raise decline("the relayer has taken this file down")
 
+    def validate_names(self, account: Address, names: Iterable[str]) -> None:
+        if _has_listed_name(self._read_names(), account, names):
+            raise decline("the server's administrator does not allow this name. You can enter without one")
+
     async def step(self) -> None:
-        """Delete the files of listed competitions' leaderboards."""
+        """Delete listed names, and the files of listed competitions' leaderboards."""
+        if (listed := self._read_names()) != self._removed_names:
+            self._remove_names(listed)
+            self._removed_names = listed
         for project_id in map(ProjectId, self._denylist.read().projects):
             if self._leaderboards.count_rows(project_id):
                 self._leaderboards.delete_files(project_id)
+
+    def _read_names(self) -> frozenset[str]:
+        return frozenset(map(normalize_name, self.denylist.names))
+
+    def _remove_names(self, listed: frozenset[str]) -> None:
+        """Blank names, and keep their times against replays. A team's list is signed as a whole, so all of it goes."""
+        for account, name in self._database.read("SELECT account, name FROM names"):
+            if _has_listed_name(listed, account, [name]):
+                self._database.write("UPDATE names SET name = '', normalized = NULL WHERE account = ?", account)
+        for account, members in self._database.read("SELECT account, members FROM teams"):
+            if _has_listed_name(listed, account, members.split(MEMBER_SEPARATOR)):
+                self._database.write("UPDATE teams SET members = '' WHERE account = ?", account)
+
+
+def _has_listed_name(listed: frozenset[str], account: Address, names: Iterable[str]) -> bool:
+    return any(f"0x{account.hex()}" in listed or normalize_name(name) in listed for name in names if name)

@@ -1,4 +1,4 @@
-"""The denylist: a text file of the projects and files that a gateway, a relayer and a portal take down."""
+"""The denylist: a text file of the projects, files and names that a gateway, a relayer and a portal take down."""
 
 import re
 from dataclasses import dataclass
@@ -15,22 +15,24 @@ from zarathustra.telemetry.metrics import Metrics
 
 _PROJECT: Final = re.compile(r"project\s+([0-9]{1,18})", re.IGNORECASE)
 _FILE: Final = re.compile(r"file\s+(?:ipfs://)?(\S+)", re.IGNORECASE)
+_NAME: Final = re.compile(r"name\s+(0x[0-9a-f]{40}|(?!0x)\w[^,\"']*)", re.IGNORECASE)  # no name starts with 0x
 
 
 @dataclass(frozen=True, kw_only=True)
 class DenylistSettings:
     denylist_file: Path | None = setting(
-        "lines of `project ID` and `file CID` to take down; changes apply without a restart", default=None
+        "lines of `project ID`, `file CID` and `name NAME` to take down; changes apply without a restart", default=None
     )
 
 
 @dataclass(frozen=True)
 class Denylist:
-    """The listed projects and files. `bad_lines` has the numbers of the lines that name neither."""
+    """The listed projects, files and names. `bad_lines` has the numbers of the lines that are none of these."""
 
     projects: frozenset[int] = frozenset()
     files: frozenset[BlockId] = frozenset()
     bad_lines: tuple[int, ...] = ()
+    names: frozenset[str] = frozenset()  # display names, and the addresses of accounts that may have none
 
     def has_file(self, cid: str) -> bool:
         """Return whether a file is listed, under any spelling of its CID."""
@@ -46,16 +48,18 @@ class Denylist:
 
 
 def parse_denylist(text: str) -> Denylist:
-    projects, files, bad_lines = set(), set(), []
+    projects, files, names, bad_lines = set(), set(), set(), []
     for number, line in enumerate(text.splitlines(), 1):
         entry = line.partition("#")[0].strip()
         if project := _PROJECT.fullmatch(entry):
             projects.add(int(project[1]))
         elif (file := _FILE.fullmatch(entry)) and (root := find_block_id(file[1])):
             files.add(root)
+        elif name := _NAME.fullmatch(entry):
+            names.add(name[1])
         elif entry:
             bad_lines.append(number)
-    return Denylist(frozenset(projects), frozenset(files), tuple(bad_lines))
+    return Denylist(frozenset(projects), frozenset(files), tuple(bad_lines), frozenset(names))
 
 
 class DenylistFile:
@@ -94,9 +98,11 @@ class DenylistFile:
             return
         found = parse_denylist(self._path.read_text("utf-8-sig", "replace"))
         self._denylist, self._version = found, version
-        self._log.info("Denylist loaded", projects=len(found.projects), files=len(found.files))
+        self._log.info("Denylist loaded", projects=len(found.projects), files=len(found.files), names=len(found.names))
         if found.bad_lines:
-            self._log.error("Denylist lines are ignored: write `project ID` or `file CID`", lines=found.bad_lines)
+            self._log.error(
+                "Denylist lines are ignored: write `project ID`, `file CID` or `name NAME`", lines=found.bad_lines
+            )
 
 
 def open_denylist(settings: DenylistSettings, metrics: Metrics) -> DenylistFile:

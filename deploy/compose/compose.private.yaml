@@ -1,11 +1,16 @@
 # Turns the website into a whole network on one server, by adding a private chain and one operator.
 # `zarathustra network create --chain private` copies this file into the network's folder (docs/guides/one-server.md).
 # There, compose.yaml is the website's file, and compose.operator.yaml is the operators' file.
+# `zarathustra network upgrade` replaces all three, so put your own changes into compose.override.yaml.
 
 x-website: &website {file: compose.yaml}
 x-public: &public ./public:/run/public:ro,z
 x-founded: &founded {founding: {condition: service_completed_successfully}}
 x-operator-file: &operator-file {file: compose.operator.yaml}
+
+x-gateways: &gateways # our services bypass the proxy, so they need neither its certificate's CA nor an allowed address
+  PEER_NETWORKS: ${PEER_NETWORKS}
+  INTERNAL_GATEWAYS: ${URL}/gateway=http://gateway:9108
 
 x-operator: &operator
   depends_on: *founded
@@ -22,23 +27,38 @@ services:
       DATA_DIR: /var/lib/zarathustra/chain
       CHAIN_ID: ${CHAIN_ID:?}
       FUNDED_ACCOUNTS: ${FUNDED_ACCOUNTS:?}
-    networks: !override [default, web]
+    networks: !override {default: {aliases: [private-chain]}, web: {}} # the alias is for Prometheus
     volumes: ["chain:/var/lib/zarathustra"]
 
-  founding: # deploys the contracts and registers the operator; later, it only checks them
+  founding: # deploys the contracts and registers the operator; later, it checks them and publishes a new URL
     extends: {<<: *website, service: topics}
     depends_on: !override {chain: {condition: service_healthy}}
     entrypoint: [python, -m]
-    command: [zarathustra.cli, network, bootstrap, /run, "--url=${URL:?}", "--chain-id=${CHAIN_ID}"]
+    command:
+      - zarathustra.cli
+      - network
+      - bootstrap
+      - /run
+      - --url=${URL:?}
+      - --chain-id=${CHAIN_ID}
+      - --port=${WEB_PORT}
+      - --proxies=${TRUSTED_PROXIES:-}
     volumes: ["./public:/run/public:z", "./administrator:/run/administrator:ro,z", "./operator:/run/operator:ro,z"]
 
   # ---- the website
 
   proxy:
-    environment: {DOMAIN: "${URL}"}
-    networks: {web: {aliases: ["${DOMAIN}"]}} # our services reach the gateway by its public URL
+    environment: # `network set-address` and `network allow` write these to .env
+      URL: ${URL}
+      HTTP_PORT: ${HTTP_PORT}
+      SITE: site${TRUSTED_PROXIES:+-behind-proxy}
+      TRUSTED_PROXIES: ${TRUSTED_PROXIES:-}
+      ALLOWED_RANGES: "${ALLOWED_RANGES:-0.0.0.0/0 ::/0}"
+      TLS: ${CERTIFICATE_HASH:+tls /run/tls/site.pem /run/tls/site.pem}
+      CERTIFICATE_HASH: ${CERTIFICATE_HASH:-} # a renewal changes it, which restarts the container
+    networks: [edge]
     ports: !override ["${HTTP_PORT}:${HTTP_PORT}", "${WEB_PORT}:${WEB_PORT}"]
-    volumes: ["./private.caddy:/run/private.caddy:ro,z"]
+    volumes: ["./data/tls:/run/tls:ro,z"]
 
   broker:
     environment: {KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: "1"} # no replica could restore what a power cut takes
@@ -52,11 +72,11 @@ services:
 
   portal:
     depends_on: *founded
-    environment: {PUBLIC_URL: "${URL}", PEER_NETWORKS: "${PEER_NETWORKS}"}
+    environment: {<<: *gateways, PUBLIC_URL: "${URL}"}
 
   relayer:
     depends_on: *founded
-    environment: {PUBLIC_URL: "${URL}/relayer", PEER_NETWORKS: "${PEER_NETWORKS}"}
+    environment: {<<: *gateways, PUBLIC_URL: "${URL}/relayer"}
 
   prometheus: {networks: [operator-scoring]}
 
@@ -97,6 +117,9 @@ services:
     networks: !override [default]
 
 networks:
+  edge: # without IPv6 here, Docker passes all IPv6 visitors on from one IPv4 address
+    enable_ipv6: ${IPV6}
+    ipam: {config: [{subnet: "${IPV6_SUBNET}"}]}
   operator-scoring: {internal: true}
 
 # All data is below this folder, so a copy of the folder is a backup, and `down --volumes` deletes nothing.

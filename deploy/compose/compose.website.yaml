@@ -150,7 +150,7 @@ services:
     image: prom/prometheus:v3.9.1
     restart: unless-stopped
     logging: *logs
-    networks: [default, web]
+    networks: [default, web, scoring]
     ports: ["${PROMETHEUS_PORT:-127.0.0.1:9091}:9090"]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro,z

@@ -37,4 +37,5 @@ scrape_configs:
           - mirror
           - relayer
           - relayer-evaluator
+          - private-chain # an alias, because the demo's `chain` has no metrics
     relabel_configs: [{source_labels: [__meta_dns_name], target_label: instance}]

@@ -22,7 +22,8 @@ def normalize_domain(text: str) -> str:
     return domain
 
 
-def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str) -> tuple[str, str]:
+def parse_image(text: str) -> tuple[str, str]:
+    """Return an image's repository and its tag, which is this release by default."""
     if not (found := re.fullmatch(r"((?:[\w.:-]+/)*[a-z0-9._-]+)(?::([\w.-]+))?", text)):
         raise click.BadParameter("expected REPOSITORY or REPOSITORY:TAG")
     return found[1], found[2] or VERSION
@@ -31,7 +32,7 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
 image_option: Final = click.option(
     "--image",
     default="zarathustra",
-    callback=_parse_image,
+    callback=lambda _context, _parameter, text: parse_image(text),
     show_default=True,
     help="The container image, with an optional tag.",
 )

@@ -11,7 +11,7 @@ from yarl import URL
 from devnet.parts.anvil import Anvil
 from tests.kit.paths import ROOT
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.cli.administrator.private import parse_server_url
+from zarathustra.cli.administrator.address import parse_server_url
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.administration.private_chain import admit_account, bootstrap_network
 from zarathustra.sdk.administration.private_network import PrivateFolder

@@ -36,6 +36,7 @@ from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.signing.keystore import read_address
 
 PAGE: Final = (ROOT / "docs" / "guides" / "one-server.md").read_text(encoding="utf-8")
+ADMINISTRATION: Final = (ROOT / "docs" / "guides" / "one-server-administration.md").read_text(encoding="utf-8")
 HOST: Final = f"lab.{ZONE}"
 HOUR: Final = 3_600
 PROJECTS: Final = (1, PROJECT)
@@ -139,7 +140,7 @@ class OneServer:
         printed = type_command(f"zarathustra operator init --network {self.url} --private", self.folder / "host")
         assert "registered      with 1 ETH" in printed
         operator = read_address(next((self.folder / "host").rglob("signing.json")))
-        (eject,) = re.findall("`(zarathustra admin eject .*?)`", PAGE)
+        (eject,) = re.findall("(zarathustra admin eject .*?)```", ADMINISTRATION, re.DOTALL)
         type_command(f"cd {HOST} && {eject.replace('OPERATOR', f'0x{operator.hex()}')}", self.folder / "spare")
         standing = self._read(lambda reader: fetch_standing(reader.rpc, reader.deployment, operator))
         assert standing.record.status is OperatorStatus.EJECTED
@@ -154,7 +155,7 @@ class OneServer:
         if found := COMPOSE.fullmatch(command):
             return self.server.compose([], shlex.split(found[3]), home / found[1])
         printed = type_command(command.replace("sudo ", ""), home)
-        if missing := find_missing(shown, printed):
+        if missing := find_missing(self._fill_in(shown), printed):
             (home / "not-printed").write_text("\n".join(missing))
         return printed
 

@@ -174,7 +174,7 @@ def test_single_kafka_broker_uses_replication_factor_one(broker: str) -> None:
 def test_prometheus_scrapes_every_service() -> None:
     configuration = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())
     (names,) = (job["dns_sd_configs"][0]["names"] for job in configuration["scrape_configs"])
-    assert sorted(names) == sorted([*OWN, "mirror"])
+    assert sorted(names) == sorted([*OWN, "mirror", "private-chain"])
 
 
 @pytest.mark.parametrize("container", ["portal", "indexer", "mirror", "store", "relayer", "relayer-evaluator"])

@@ -20,6 +20,7 @@ from zarathustra.chain.deployments.deploy_parameters import (
 from zarathustra.chain.public_chains import PUBLIC_CHAINS
 from zarathustra.chain.restaking.deploy import load_adapter_parameters
 from zarathustra.cli import start
+from zarathustra.cli.administrator.address import ADDRESS_OPTIONS, address_options, build_address
 from zarathustra.cli.administrator.deploy import echo_step, finish_deployment
 from zarathustra.cli.administrator.private import create_private
 from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, json_option, optional_account_options
@@ -74,6 +75,7 @@ PUBLIC_OPTIONS: Final = ("operators", "public_rpc_urls", "rpc_url_file", "preset
 )
 @click.option("--parameters", type=FILE, help="A TOML file with the roles and parameters that differ from the preset.")
 @click.option("--usdc", type=ADDRESS, help="The token to call USDC on a test chain. Default: Circle's, on Sepolia.")
+@address_options
 @image_option
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
 @json_option
@@ -102,7 +104,9 @@ def create(
         for one in context.command.params:
             if one.name in PUBLIC_OPTIONS and context.get_parameter_source(one.name) is ParameterSource.COMMANDLINE:
                 raise click.UsageError(f"{one.opts[0]} is only for a public chain")
-        create_private(domain, parameters, ":".join(options["image"]), steps)
+        create_private(build_address(domain, options), parameters, ":".join(options["image"]), steps)
+    elif any(options[name] for name in ADDRESS_OPTIONS):
+        raise click.UsageError("the options for a certificate and a reverse proxy are only for --chain private")
     elif not options["public_rpc_urls"]:
         raise click.UsageError("Missing option '--public-rpc-url'.")
     elif account is None:

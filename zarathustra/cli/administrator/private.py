@@ -1,10 +1,9 @@
-"""The commands of a network on one server: `network create --chain private`, `bootstrap` and `admit`."""
+"""The commands of a network on one server: `network create --chain private`, and those that take its folder."""
 
 import asyncio
-import re
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 from yarl import URL
@@ -12,56 +11,39 @@ from yarl import URL
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import load_toml
 from zarathustra.cli import start
+from zarathustra.cli.administrator.address import address_options, build_address, show_address
 from zarathustra.cli.administrator.deploy import echo_step
 from zarathustra.cli.context import ADDRESS, AMOUNT, FOLDER, Steps, echo_command_result, json_option
 from zarathustra.cli.extras import require_package
+from zarathustra.cli.hosting import parse_image
 from zarathustra.cli.running import act
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
+from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.administration.private_chain import admit_account, bootstrap_network
 from zarathustra.sdk.administration.private_network import CHAIN_URL, PrivateFolder
+from zarathustra.sdk.administration.server_address import ServerAddress, format_ranges, parse_ranges
+from zarathustra.sdk.administration.upgrade import plan_upgrade
 from zarathustra.sdk.network.config import load_network
-from zarathustra.store.endpoints import is_loopback
 
-_ADDRESS: Final = re.compile(r"(?:(https?)://)?((?:[a-z0-9][a-z0-9-]*\.)*[a-z0-9][a-z0-9-]*)(?::([1-9]\d{0,4}))?/?")
-_NOT_IN_PUBLIC_DNS: Final = re.compile(r"[^.]+|.*\.(\d+|local|lan|internal|home|corp|arpa)")
-MAX_PORT: Final = 65_535
-# A container would reach the service with this name, instead of the server.
-SERVICE_NAMES: Final = frozenset({*start.SERVICES, "broker", "relayer-evaluator", "prometheus"})
+TEMPLATES: Final = start.FOLDER / "deploy" / "compose"
+UP: Final = "docker compose up -d --wait"
+EVERYBODY: Final = "anybody who can reach the server"
 
 
-def parse_server_url(text: str) -> URL:
-    """Parse the address at which users reach the server. A bare domain name means HTTPS. Raises BadParameter."""
-    if not (found := _ADDRESS.fullmatch(text.lower())) or int(found[3] or 0) > MAX_PORT:
-        raise click.BadParameter("expected a domain name such as ml.example.org, or a URL such as http://10.0.0.5:8080")
-    scheme, host, port = found.groups()
-    if is_loopback(host) or host in SERVICE_NAMES or host.startswith("0."):
-        raise click.BadParameter(f"containers cannot reach the server as {host}: use its address in your network")
-    has_own_ca = scheme == "https" and host.endswith(".internal")  # Caddy signs these itself
-    if scheme != "http" and (port or (_NOT_IN_PUBLIC_DNS.fullmatch(host) and not has_own_ca)):
-        plain = f"http://{host}{f':{port}' if port else ''}"
-        raise click.BadParameter(
-            f"a TLS certificate needs a public domain name and port 443. Without TLS, pass {plain}"
-        )
-    return URL(str(URL.build(scheme=scheme or "https", host=host, port=int(port) if port else None)))
-
-
-def create_private(address: str, parameters: Path | None, image: str, steps: Steps) -> None:
+def create_private(address: ServerAddress, parameters: Path | None, image: str, steps: Steps) -> None:
     """Write the folder of a network on one server, and print the next steps."""
     require_package("aiokafka")  # its extra also has the library that writes the operator's BLS keystore
-    url = parse_server_url(address)
+    url = address.url
     folder = PrivateFolder(Path(str(url.host)))
-    folder.create(
-        url, start.FOLDER / "deploy" / "compose", load_toml(parameters, dict) if parameters else {}, image=image
-    )
+    folder.create(address, TEMPLATES, load_toml(parameters, dict) if parameters else {}, image=image)
     steps.add("chain", "private, with play money")
-    steps.add(
-        "website", url if url.scheme == "https" else f"{url} (not encrypted: keep it on your intranet)", url=str(url)
-    )
+    show_address(address, steps)
+    steps.add("open to", f"{EVERYBODY}, until you run `zarathustra network allow`")
     steps.add("folder", f"{folder.path} (all keys and data: back it up)", folder=str(folder.path))
-    steps.add("start it with", f"cd {folder.path} && docker compose up -d --wait")
+    steps.add("start it with", f"cd {folder.path} && {UP}")
     steps.add("hosts run", f"zarathustra config init --network {url} --private")
     steps.add("admit each with", f"zarathustra network admit {folder.path} THEIR-ADDRESS")
     steps.finish()
@@ -71,8 +53,14 @@ def create_private(address: str, parameters: Path | None, image: str, steps: Ste
 @click.argument("folder", type=FOLDER)
 @click.option("--url", required=True, help="The website's URL.")
 @click.option("--chain-id", type=int, required=True, help="The private chain's id.")
-def bootstrap(folder: Path, url: str, chain_id: int) -> None:
+@click.option("--port", type=int, help="The port that Docker publishes.")
+@click.option("--proxies", default="", help="The reverse proxies in front of the server, if any.")
+def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: str) -> None:
     """Deploy the contracts of the private network in FOLDER. `docker compose up` runs this for you."""
+    is_unpublished = port is not None and not proxies and URL(url).port != port
+    if is_unpublished or url.endswith("/"):  # somebody has edited .env
+        advice = f"run `zarathustra network set-address FOLDER {url}`"
+        raise Invalid(Reason.BAD_SETTING, f"URL does not fit the other settings in .env: {advice}")
     on_step = partial(echo_step, as_json=False)
     asyncio.run(bootstrap_network(PrivateFolder(folder), url, rpc_url=CHAIN_URL, chain_id=chain_id, on_step=on_step))
     click.echo(f"The contracts of {url} are ready.")
@@ -92,8 +80,7 @@ def admit(folder: Path, address: Address, balance: Wei, as_operator: bool, as_js
     Run it again to top the account up. Entrants need no admission.
     """
     private = PrivateFolder(folder)
-    if not private.administrator_key.exists():
-        raise Invalid(Reason.BAD_SETTING, f"{folder} is not a folder from `network create --chain private`")
+    private.validate()
     if not private.network_file.exists():
         raise Invalid(Reason.BAD_SETTING, f"the network has not started: run `docker compose up -d --wait` in {folder}")
     work = partial(admit_account, account=address, balance=balance, as_operator=as_operator)
@@ -103,3 +90,73 @@ def admit(folder: Path, address: Address, balance: Wei, as_operator: bool, as_js
         "balance": f"{format_ether(held)} of play money",
     }
     echo_command_result({"account": address, "balance": held, "is_operator": as_operator}, rows, as_json=as_json)
+
+
+@click.command()
+@click.argument("folder", type=FOLDER)
+@click.argument("ranges", nargs=-1, required=True)
+@json_option
+def allow(folder: Path, ranges: tuple[str, ...], as_json: bool) -> None:
+    """Limit the private network in FOLDER to visitors from RANGES, such as 10.0.0.0/8 and 2001:db8::/32.
+
+    The list replaces the previous one, and `all` lifts the limit. Include the server's own address.
+    """
+    allowed, steps = () if ranges == ("all",) else parse_ranges(ranges), Steps(as_json=as_json)
+    PrivateFolder(folder).allow(allowed)
+    steps.add("open to", format_ranges(allowed) or EVERYBODY, ranges=list(map(str, allowed)))
+    steps.add("apply it with", f"cd {folder} && {UP}")
+    steps.finish()
+
+
+@click.command("set-address")
+@click.argument("folder", type=FOLDER)
+@click.argument("url")
+@address_options
+@json_option
+def set_address(folder: Path, url: str, as_json: bool, **options: Any) -> None:
+    """Move the private network in FOLDER to URL, or change its certificate or reverse proxy.
+
+    The options replace the previous ones. Without any, an https:// URL gets an automatic certificate.
+    """
+    private, address, steps = PrivateFolder(folder), build_address(url, options), Steps(as_json=as_json)
+    private.validate()
+    previous = private.read_variables()["URL"]
+    private.set_address(address)
+    show_address(address, steps)
+    if previous != str(address.url):
+        steps.add("first", f"entrants without a join link back up their browser's account at {previous}/account")
+    steps.add("apply it with", f"cd {folder} && {UP}")
+    if previous != str(address.url):
+        steps.add("users then run", f"zarathustra network add THEIR-PROFILE {address.url} --private")
+    steps.finish()
+
+
+@click.command()
+@click.argument("folder", type=FOLDER)
+@click.option("--image", help="The new container image. Default: the folder's repository, with this release's tag.")
+@click.option(
+    "--replace-edited", is_flag=True, help="Also replace Compose, Caddy and alert files that you have edited."
+)
+@json_option
+def upgrade(folder: Path, image: str | None, replace_edited: bool, as_json: bool) -> None:
+    """Upgrade the private network in FOLDER to this release, and list the changes.
+
+    This updates its Compose and Caddy files, alerts, images and formats. It keeps the keys, the data and your settings,
+    and saves a copy of each file that it changes. It is safe to run it more than once.
+    """
+    tagged, steps = ":".join(parse_image(image)) if image else "", Steps(as_json=as_json)
+    planned = plan_upgrade(PrivateFolder(folder), TEMPLATES, image=tagged, replaces_edited=replace_edited)
+    changes = {one.file: one.summary.splitlines() for one in planned.changes}
+    steps.note(previous=planned.previous, version=VERSION, changes=changes)
+    if changes:
+        backup = planned.apply()
+        steps.add("upgraded", f"from {planned.previous} to {VERSION}")
+        for file, lines in changes.items():
+            for line in lines:
+                steps.add("changed", f"{file}: {line}")
+        steps.add("previous files", backup, backup=str(backup))
+        # `up` alone notices no change in a mounted file.
+        steps.add("apply it with", f"cd {folder} && docker compose down && {UP}")
+    else:
+        steps.add("up to date", f"{folder} has the files of {VERSION}")
+    steps.finish()

@@ -202,12 +202,15 @@ def keep_password_command(account: Account, as_json: bool) -> None:
         {
             "create": "zarathustra.cli.administrator.create:create",
             "admit": "zarathustra.cli.administrator.private:admit",
+            "allow": "zarathustra.cli.administrator.private:allow",
+            "set-address": "zarathustra.cli.administrator.private:set_address",
+            "upgrade": "zarathustra.cli.administrator.private:upgrade",
             "bootstrap": "zarathustra.cli.administrator.private:bootstrap",
         }
     )
 )
 def network() -> None:
-    """Join, list and create networks."""
+    """Join, list, create and administer networks."""
 
 
 @network.command()

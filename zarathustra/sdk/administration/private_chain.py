@@ -18,10 +18,11 @@ from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.network.client import Client, open_client
-from zarathustra.sdk.network.config import NetworkFile, dump_network
+from zarathustra.sdk.network.config import NetworkFile, dump_network, load_network_file
 from zarathustra.sdk.network.published import RELAYER_PATH
 from zarathustra.sdk.operators.gateway import publish_gateway
 from zarathustra.sdk.operators.joining import register_keys
+from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.system.atomic_files import SHARED, replace_file
 
 RPC_PATH, GATEWAY_PATH = "/rpc", "/gateway"  # as in deploy/compose/private.caddy
@@ -31,26 +32,42 @@ FOUNDING_STAKES: Final = 1_000  # minimum stakes, so that operators who join and
 async def bootstrap_network(
     folder: PrivateFolder, url: str, *, rpc_url: str, chain_id: int, on_step: Callable[[Step, Receipt], None]
 ) -> None:
-    """Deploy the contracts, register the operator, and write the network file. Finished steps are skipped.
+    """Deploy the contracts, register the operator, and publish `url` on chain and in the network file.
 
-    Raises Invalid(WRONG_DEPLOYMENT) if the chain has lost the contracts.
+    Finished steps are skipped. Raises Invalid(WRONG_DEPLOYMENT) if the chain has lost the contracts.
     """
     key, keys = folder.load_administrator_key(), folder.operator
     if not folder.deployment_file.exists():
         parameters = load_parameters(folder.parameters_file)
         deployed = await deploy_contracts([rpc_url], key, parameters, chain_id=chain_id, on_step=on_step)
         replace_file(folder.deployment_file, dump_record(deployed).encode(), mode=SHARED)
-    file = build_network_file(url, record := load_record(folder.deployment_file))
+    record = load_record(folder.deployment_file)
+    published = load_network_file(folder.network_file) if folder.network_file.exists() else None
+    file = move_network_file(published, url) if published else build_network_file(url, record)
     async with open_client(replace(file.network, rpc_urls=(rpc_url,)), key) as client:
         await validate_deployment(client.reader.rpc, record)
-        if folder.network_file.exists():
-            return
-        standing = await fetch_standing(client.reader.rpc, record.deployment, keys.operator_id)
-        if standing.record.status is OperatorStatus.NONE:
-            stake = Wei(FOUNDING_STAKES * record.parameters.min_stake)
-            await register_keys(client, keys, stake=stake, stake_token=record.parameters.stake_token)
+        if published is None:
+            await _found_operator(client, keys, record)
         await publish_gateway(client, keys.operator_id, url + GATEWAY_PATH, is_checked=False)  # it starts after us
-    replace_file(folder.network_file, dump_network(file).encode(), mode=SHARED)
+    if file != published:
+        replace_file(folder.network_file, dump_network(file).encode(), mode=SHARED)
+
+
+async def _found_operator(client: Client, keys: KeyFolder, record: DeploymentRecord) -> None:
+    standing = await fetch_standing(client.reader.rpc, record.deployment, keys.operator_id)
+    if standing.record.status is OperatorStatus.NONE:
+        stake = Wei(FOUNDING_STAKES * record.parameters.min_stake)
+        await register_keys(client, keys, stake=stake, stake_token=record.parameters.stake_token)
+    if not await client.reader.market.fetch_latest_set_version():  # so that the network works as soon as it is up
+        await client.governance.seal_operator_set()
+
+
+def move_network_file(file: NetworkFile, url: str) -> NetworkFile:
+    """Replace the server's own URLs, and keep everything that its administrator has added to the file."""
+    old = next((one.removesuffix(RPC_PATH) for one in file.rpc_urls if one.endswith(RPC_PATH)), url)
+    moved = {old + path: url + path for path in (RPC_PATH, RELAYER_PATH)}
+    rpc_urls = tuple(moved.get(one, one) for one in file.rpc_urls)
+    return replace(file, rpc_urls=rpc_urls, relayers=tuple(moved.get(one, one) for one in file.relayers))
 
 
 def build_network_file(url: str, record: DeploymentRecord) -> NetworkFile:

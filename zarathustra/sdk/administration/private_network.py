@@ -1,8 +1,10 @@
 """The folder of a network on one server: a website's folder, plus a chain, its administrator and an operator."""
 
+import os
 import secrets
 import shutil
-from collections.abc import Mapping
+import sys
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -14,24 +16,34 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import ACCOUNTS, DAY_S, PLAIN_FIELDS, parse_parameters
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.ssrf import PRIVATE_RANGES
+from zarathustra.core.ssrf import PRIVATE_RANGES, IpNetwork
 from zarathustra.core.types import Address
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.accounts.profiles import read_password_file
+from zarathustra.sdk.administration import website
+from zarathustra.sdk.administration.env_file import parse_variables, set_variables
+from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_FILE, build_release, load_release
 from zarathustra.sdk.administration.founding import compute_scoring_hours
+from zarathustra.sdk.administration.server_address import ServerAddress, format_ranges, list_ipv6_variables
 from zarathustra.sdk.administration.website import MOUNTED, WebsiteFolder, create_service_key
 from zarathustra.sdk.operators.compose import MOUNT, SITE_ADDRESSES, find_uid, format_variables, give_to_containers
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore, read_address
-from zarathustra.system.atomic_files import sync_folder
+from zarathustra.system.atomic_files import replace_file, sync_folder
 
 CHAIN_URL: Final = "http://chain:9100"  # inside the Compose project
 TEMPLATES: Final = {
+    **website.TEMPLATES,
     "compose.private.yaml": "compose.private.yaml",
     "compose.operator.yaml": "compose.yaml",
-    "private.caddy": "private.caddy",
+    "Caddyfile": "private.caddy",
 }
+OVERRIDE_FILE: Final = "compose.override.yaml"
+OVERRIDE_TEXT: Final = "# Your own changes to the Compose project. Upgrades keep this file.\nservices: {}\n"
+# Caddy is root, but has no right to override permissions. Other users cannot enter `data`.
+CERTIFICATE_FILE: Final = "data/tls/site.pem"
+CADDY_FOLDERS: Final = {"data/certificates": 0o777, "data/tls": 0o755}
 VOLUMES: Final = ("broker", "certificates", "chain", "mirror", "portal", "relayer", "store", "table", "votes")
 # Each network draws its own id, so that a signature for one is void on all others. Public chains rarely use this range.
 CHAIN_IDS: Final = range(2**30, 2**31)
@@ -71,7 +83,58 @@ class PrivateFolder(WebsiteFolder):
         password = read_password_file(self.administrator_key.with_name("password"))
         return load_ecdsa_keystore(self.administrator_key, password)
 
-    def create(self, url: URL, templates: Path, overrides: Mapping[str, Any], *, image: str) -> None:
+    def validate(self) -> None:
+        """Raise Invalid(BAD_SETTING) unless this is the folder of a private network."""
+        if not self.administrator_key.exists():
+            raise Invalid(Reason.BAD_SETTING, f"{self.path} is not a folder from `network create --chain private`")
+
+    def read(self, name: str) -> str | None:
+        """Return a file's text, or None if it does not exist. Raises Invalid(BAD_SETTING)."""
+        try:
+            return (self.path / name).read_text(encoding="utf-8-sig")
+        except FileNotFoundError:
+            return None
+        except UnicodeDecodeError as error:
+            raise Invalid(Reason.BAD_SETTING, f"{self.path / name} is not UTF-8 text") from error
+
+    def read_variables(self) -> dict[str, str]:
+        """Return the variables in `.env`. Raises Invalid(BAD_SETTING) if an essential one is missing."""
+        variables = parse_variables(self.read(".env") or "")
+        if missing := [
+            name for name in ("COMPOSE_FILE", "RUNTIME_IMAGE", "URL", "CHAIN_ID") if not variables.get(name)
+        ]:
+            raise Invalid(Reason.BAD_SETTING, f"{self.path / '.env'} lacks {missing[0]}: restore it from a backup")
+        return variables
+
+    def set_address(self, address: ServerAddress) -> None:
+        """Save a new address, which the next `docker compose up` publishes. Raises Invalid(BAD_SETTING)."""
+        self._validate_upgraded()
+        if address.certificate:
+            self.save(CERTIFICATE_FILE, address.certificate)
+        self._set_variables(address.list_variables())
+
+    def allow(self, ranges: Sequence[IpNetwork]) -> None:
+        """Limit access to these ranges, or lift the limit if there are none. Raises Invalid(BAD_SETTING)."""
+        self._validate_upgraded()
+        self._set_variables({"ALLOWED_RANGES": format_ranges(ranges)})
+
+    def save(self, name: str, content: bytes, *, mode: int = 0o644) -> None:
+        """Write a file, and keep its mode and owner. A new one gets exactly `mode`, and the folder's owner."""
+        path = self.path / name
+        self._create_folder(path.parent, 0o700)
+        known = path.stat() if path.exists() else None
+        replace_file(path, content, mode=0o600)
+        if known is None:
+            path.chmod(mode)
+        _give_to_owner(path, known or self.path.stat())
+
+    def create_data_folders(self) -> None:
+        """Create the missing folders that the containers mount."""
+        modes = {"data": 0o700, **{f"data/{name}": 0o755 for name in VOLUMES}, **CADDY_FOLDERS}
+        for name, mode in modes.items():
+            self._create_folder(self.path / name, mode)
+
+    def create(self, url: URL | ServerAddress, templates: Path, overrides: Mapping[str, Any], *, image: str) -> None:
         """Write the whole folder or nothing. Its first `docker compose up` deploys the contracts.
 
         Raises Invalid(FILE_EXISTS) if the folder is not empty, and Invalid(BAD_SETTING) for a wrong parameter.
@@ -81,25 +144,39 @@ class PrivateFolder(WebsiteFolder):
             raise Invalid(Reason.FILE_EXISTS, f"{self.path} already exists: {advice}")
         draft = PrivateFolder(self.path.with_name(f".{self.path.name}.{secrets.token_hex(4)}"))
         try:
-            draft._fill(url, templates, overrides, image)
+            draft._fill(templates, overrides, image)
+            draft.set_address(ServerAddress(url) if isinstance(url, URL) else url)
             draft.path.replace(self.path)
         finally:
             shutil.rmtree(draft.path, ignore_errors=True)
         sync_folder(self.path.parent)
 
-    def _fill(self, url: URL, templates: Path, overrides: Mapping[str, Any], image: str) -> None:
+    def _validate_upgraded(self) -> None:
+        self.validate()
+        if load_release(self.path) is RELEASE_0_6:  # its Compose files would ignore the setting
+            raise Invalid(Reason.BAD_SETTING, f"first run `zarathustra network upgrade {self.path}`")
+
+    def _set_variables(self, variables: Mapping[str, str]) -> None:
+        self.save(".env", set_variables(self.read(".env") or "", variables).encode())
+
+    def _create_folder(self, path: Path, mode: int) -> None:
+        if not path.exists():
+            path.mkdir()
+            path.chmod(mode)
+            _give_to_owner(path, self.path.stat())
+
+    def _fill(self, templates: Path, overrides: Mapping[str, Any], image: str) -> None:
         self.prepare(templates, [CHAIN_URL])
         self._copy(templates, TEMPLATES)
+        self._write(RELEASE_FILE, build_release(read_templates(templates)).dump())
+        self._write(OVERRIDE_FILE, OVERRIDE_TEXT)
         self._write(".gitignore", "*\n")
         create_service_key(self.administrator_key)
         parameters = build_parameters(read_address(self.administrator_key), overrides)
         self._write(str(self.parameters_file.relative_to(self.path)), tomli_w.dumps(parameters))
         create_keys(self.operator.path)
-        (self.path / "data").mkdir(mode=0o700)
-        for name in VOLUMES:
-            (self.path / "data" / name).mkdir()
-        (self.path / "data" / "certificates").chmod(0o777)  # Caddy is root, but has no right to override permissions
-        self._write(".env", format_variables(self._list_compose_variables(url, image)))
+        self.create_data_folders()
+        self._write(".env", format_variables(self._list_compose_variables(image)))
         hours = compute_scoring_hours(parse_parameters(parameters))
         self._write_settings(
             chain={},
@@ -109,18 +186,16 @@ class PrivateFolder(WebsiteFolder):
         )
         give_to_containers(*(self.path / name for name in MOUNTED), self.administrator_key.parent, self.operator.path)
 
-    def _list_compose_variables(self, url: URL, image: str) -> dict[str, str]:
+    def _list_compose_variables(self, image: str) -> dict[str, str]:
         chain_id = secrets.choice(CHAIN_IDS)
         funded = (read_address(self.administrator_key), self.relayer_address, *self.operator.gas_accounts)
         return {
             "COMPOSE_PROJECT_NAME": f"zarathustra-{chain_id}",
-            "COMPOSE_FILE": "compose.yaml:compose.private.yaml",
+            "COMPOSE_FILE": f"compose.yaml:compose.private.yaml:{OVERRIDE_FILE}",
             "COMPOSE_PROFILES": "operator",
             "RUNTIME_IMAGE": image,
-            "URL": str(url),
-            "DOMAIN": str(url.host),
-            "WEB_PORT": str(url.port),
-            "HTTP_PORT": str(url.port if url.scheme == "http" else 80),
+            "ALLOWED_RANGES": "",
+            **list_ipv6_variables(chain_id),
             "PEER_NETWORKS": PRIVATE_RANGES,
             "CHAIN_ID": str(chain_id),
             "FUNDED_ACCOUNTS": ",".join(map(format_address, funded)),
@@ -141,6 +216,17 @@ class PrivateFolder(WebsiteFolder):
             "KEEPER_KEY_FILE": f"{MOUNT}/{self.operator.keeper_file.name}",
             "KEEPER_KEY_PASSWORD_FILE": f"{MOUNT}/{self.operator.password_file.name}",
         }
+
+
+def read_templates(templates: Path) -> dict[str, str]:
+    """Return the text of each file that a release copies into the folder."""
+    return {name: (templates / source).read_text(encoding="utf-8") for name, source in TEMPLATES.items()}
+
+
+def _give_to_owner(path: Path, owned: os.stat_result) -> None:
+    """Undo the effect of sudo, after which the containers and the administrator could not use the file."""
+    if sys.platform != "win32" and os.getuid() == 0:
+        os.chown(path, owned.st_uid, owned.st_gid)
 
 
 def build_parameters(administrator: Address, overrides: Mapping[str, Any]) -> dict[str, Any]:

@@ -25,6 +25,7 @@ DTYPES: Final = MappingProxyType(
     {
         **{f"F{size * 8}": np.dtype(f"<f{size}") for size in (2, 4, 8)},
         **{f"{kind.upper()}{size * 8}": np.dtype(f"<{kind}{size}") for size in (1, 2, 4, 8) for kind in "iu"},
+        "C64": np.dtype("<c8"),
         "BOOL": np.dtype(bool),
         "BF16": _UPPER_HALF,
     }

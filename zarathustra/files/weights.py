@@ -11,6 +11,8 @@ import re
 import zipfile
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
 from io import BytesIO
 from pathlib import Path
 from pickle import UnpicklingError
@@ -24,20 +26,19 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
 from zarathustra.files.reading import describe_content, read_file
-from zarathustra.formats.architecture import Architecture
+from zarathustra.files.state_dicts import COMPILED, COUNTER, MAX_DEPTH, encode_state, list_attributes
+from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture
+from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.starter_kit.install_source import build_install_hint
 
 PRETRAINED_FILES: Final = ("model.safetensors", "model.safetensors.index.json", "adapter_model.safetensors")
-MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
 MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
-COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter; NumPy may have given it a dimension
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
-COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
 ADVICE: Final = "save only the weights: torch.save(model.state_dict(), 'model.pt')"
 NOT_TENSORS: Final = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
 MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # mapping classes of Python and Lightning
@@ -65,55 +66,95 @@ def encode_model(model: Model) -> bytes:
         Invalid: The file is unreadable, or a tensor cannot be stored as float32.
     """
     if isinstance(model, str | Path):
-        return _read_path(Path(model))
+        return _read_path(Path(model), decode_model)
     try:
-        return _encode_checkpoint(model if isinstance(model, Mapping) else _get_state_dict(model))
+        return _encode_checkpoint(model) if isinstance(model, Mapping) else _encode_module(model)
     except (AttributeError, TypeError, ValueError, RuntimeError) as error:
         found, wanted = type(model).__name__, "a module, arrays by name or a path"
         raise Invalid(Reason.BAD_SHAPE, f"found a {found}, expected {wanted}", cause=error) from error
 
 
-def _read_path(path: Path) -> bytes:
+def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes = b"") -> bytes:
+    """Return a module, a state dict or a checkpoint as the weights file of a fixed architecture. Raises Invalid.
+
+    For an `architecture/4`, any fixed state in the model must equal that in `base`.
+    """
+    if isinstance(model, bytes):
+        return fit_parameters(model, architecture, base)
+    if not architecture.weights:
+        return fit_parameters(encode_model(model), architecture)
+    if isinstance(model, str | Path):
+        return _read_path(Path(model), partial(_decode_state, architecture, base))
+    if isinstance(model, Mapping):
+        return encode_state(model, architecture, base, {})
+    if not hasattr(type(model), "named_modules"):
+        raise Invalid(Reason.BAD_SHAPE, f"found a {type(model).__name__}, expected a module, arrays by name or a path")
+    return encode_state(model.state_dict(), architecture, base, list_attributes(model))
+
+
+def _decode_state(architecture: Architecture, base: bytes, content: bytes, read_part: ReadPart) -> bytes:
+    """Convert a checkpoint for an `architecture/4`. A valid weights file keeps its bytes, and so its CID."""
+    with suppress(Invalid):
+        read_tensors(content, {one.name: one.stored_shape for one in architecture.weights}, DTYPES)
+        return content
+    found, names = _read_tensors(content, read_part), list(architecture.tensors)
+    restored = dict(zip(_strip_wrapper_prefixes(names), names, strict=True))
+    if found.keys() == restored.keys():  # `encode_model` takes the owner's `net.` for a wrapper
+        found = {restored[name]: one for name, one in found.items()}
+    return encode_state(found, architecture, base, {})
+
+
+def read_base(path: Path, architecture: bytes) -> bytes:
+    """Read an architecture's base model. That of an `architecture/4` is no checkpoint, so it is never converted."""
+    if ARCHITECTURE_4 in list_opt_ins(architecture, b""):
+        return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    return encode_model(path)
+
+
+def _read_path(path: Path, decode: Callable[[bytes, ReadPart], bytes]) -> bytes:
     if os.path.isdir(path):  # unlike Path.is_dir, it raises nothing
         path = next((path / name for name in PRETRAINED_FILES if os.path.exists(path / name)), path)
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     try:
-        return decode_model(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))
+        return decode(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))
     except Invalid as error:
         raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
 
 
-def _get_state_dict(model: Module) -> Mapping[str, Any]:
-    """Return a torch module's state dict.
+def _encode_module(model: Module) -> bytes:
+    """Encode a torch module's state dict.
 
     If the module is or wraps a single network that `build_module` created from a project's architecture, only that
-    network's trainable tensors are returned.
+    network's trainable tensors are kept.
     """
     parts = getattr(model, "modules", lambda: ())()
     graphs = [part for part in parts if isinstance(getattr(part, "architecture", None), Architecture)]
     if len(graphs) != 1:
-        return model.state_dict()
-    state = graphs[0].state_dict()
-    return {name: state[name] for name in graphs[0].architecture.tensors}
+        return _encode_checkpoint(model.state_dict())
+    state, architecture = graphs[0].state_dict(), graphs[0].architecture
+    trained = {name: state[name] for name in architecture.tensors}
+    return encode_weights(trained, architecture) if architecture.weights else _encode_checkpoint(trained)
 
 
-def fit_submission(content: bytes, architecture: AnyArchitecture) -> bytes:
+def fit_submission(content: bytes, architecture: AnyArchitecture, base: bytes = b"") -> bytes:
     """Validate a model for submission, and rename its tensors to match the project's architecture if that is fixed.
 
     Raises Invalid if operators would reject it.
     """
     if isinstance(architecture, Architecture):
-        content = fit_parameters(content, architecture)
+        content = fit_parameters(content, architecture, base)
     validate_submission(architecture, content)
     return content
 
 
-def fit_parameters(parameters: bytes, architecture: Architecture) -> bytes:
+def fit_parameters(parameters: bytes, architecture: Architecture, base: bytes = b"") -> bytes:
     """Rename a checkpoint's tensors to the names that a project's architecture uses.
 
     Frozen tensors are left out, because operators have them. A file that lacks a tensor is returned unchanged. Raises
     Invalid(BAD_SHAPE) if the result would compute something different from the saved model.
     """
+    if architecture.weights:
+        return _decode_state(architecture, base, parameters, lambda _: b"")
     found = _read_shapes(parameters)
     if not found or found.keys() == architecture.tensors.keys():
         return parameters

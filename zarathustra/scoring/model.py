@@ -1,4 +1,4 @@
-"""Builds a PyTorch module from an `architecture/1` file. This is the only mapping from op names to torch code.
+"""Builds a PyTorch module from an `architecture/1` file. `equivalent` does so for `architecture/4`.
 
 `build_module` returns an ordinary float32 `torch.nn.Module` for training. The legacy PyTorch workers score with the
 same class.
@@ -36,7 +36,7 @@ class GraphModule(nn.Module):
         self.register_load_state_dict_pre_hook(_keys_to_indices)  # type: ignore[no-untyped-call]
         self.architecture = architecture
         # A list, not a ModuleDict: a node may be called "keys" or "forward".
-        self.layers = nn.ModuleList(_BUILDERS[node.op](node.arguments) for node in architecture.nodes)
+        self.layers = nn.ModuleList(BUILDERS[node.op](node.arguments) for node in architecture.nodes)
         places = {node.id: layer for node, layer in zip(architecture.nodes, self.layers, strict=True)}
         for node in architecture.nodes:
             for spec in node.cost.tensors if node.owner != node.id else ():
@@ -98,7 +98,10 @@ def build_module(architecture: bytes, base: bytes = b"") -> GraphModule:
     `base` is the base model file, if the architecture names one. Raises Invalid if either file is invalid. Save the
     trained weights with `save_parameters`.
     """
-    module = GraphModule(validate_count(parse_architecture(architecture)))
+    if (parsed := parse_architecture(architecture)).weights:
+        why = "only the owner's class can initialize this model: call `to_torch` with the champion's weights"
+        raise Invalid(Reason.BAD_FORMAT, why)
+    module = GraphModule(validate_count(parsed))
     load_tensors(module, parse_base(module.architecture, base))
     return module
 
@@ -137,6 +140,12 @@ def _serialize_tensors(module: GraphModule, names: Iterable[str], max_bytes: int
 
 def name_tensors(module: GraphModule) -> dict[str, Tensor]:
     """Return the module's tensors, keyed by their names in the weights or base file."""
+    if weights := module.architecture.weights:
+        state = module.state_dict(keep_vars=True)
+        return {
+            one.name: torch.view_as_real(state[one.name]) if one.is_complex else torch.atleast_1d(state[one.name])
+            for one in weights
+        }
     named: dict[str, Tensor] = {}
     for node, layer in zip(module.architecture.nodes, module.layers, strict=True):
         if node.owner != node.id:
@@ -324,7 +333,7 @@ def _layer_factory(layer: Callable[..., nn.Module]) -> Callable[[Arguments], nn.
     return lambda arguments: layer(**arguments)
 
 
-_BUILDERS: Mapping[str, Callable[[Arguments], nn.Module]] = {
+BUILDERS: Mapping[str, Callable[[Arguments], nn.Module]] = {
     "Linear": _layer_factory(nn.Linear),
     "Conv1d": _layer_factory(nn.Conv1d),
     "Conv2d": _layer_factory(nn.Conv2d),

@@ -23,6 +23,8 @@ from zarathustra.formats.ops.operations import MAX_DIMENSION, MAX_RANK, Integer,
 
 INPUT: Final = "Input"  # the op of a node that stands for an input of the project
 DTYPES: Final = {"F32": np.float32, "U8": np.uint8, "U16": np.uint16, "I32": np.int32}
+# An int32 that refers to a weight of an `architecture/4`. NumPy can move such elements, but cannot compute with them.
+POSITION: Final = np.dtype([("low", np.uint16), ("high", np.uint16)])
 FEWER_NODES: Final = (
     "Use fewer layers or models. A loop over time repeats its ops for each step: shorten it, or use nn.GRU or nn.LSTM"
 )
@@ -97,13 +99,20 @@ def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | No
     arguments = _complete_arguments(op, given)
     shapes = [node.shape for node in nodes]
     cost = operation.measure(shapes, arguments)
-    with np.errstate(over="ignore"):
-        stored = {spec.name: np.asarray((tensors or {})[spec.name], DTYPES[spec.dtype]) for spec in cost.tensors}
+    stored = {spec.name: _cast((tensors or {})[spec.name], spec.dtype) for spec in cost.tensors}
     for spec in cost.tensors:
         tensor = stored[spec.name]
         require(tensor.shape == spec.shape, f"the {spec.name} of {op} has shape {tensor.shape}, not {spec.shape}")
-        require(np.isfinite(tensor).all(), f"the {spec.name} of {op} holds NaN, infinity or a number beyond float32")
+        is_finite = tensor.dtype == POSITION or np.isfinite(tensor).all()
+        require(is_finite, f"the {spec.name} of {op} holds NaN, infinity or a number beyond float32")
     return Value(Node(op, cost.shape, nodes, arguments, stored), cost.shape)
+
+
+def _cast(tensor: ArrayLike | None, dtype: str) -> Array:
+    if isinstance(tensor, np.ndarray) and tensor.dtype == POSITION:
+        return tensor
+    with np.errstate(over="ignore"):
+        return np.asarray(tensor, DTYPES[dtype])
 
 
 def materialize(value: Value) -> Node:
@@ -146,7 +155,7 @@ def write_model(outputs: Mapping[str, Value]) -> bytes:
     The keys of `outputs` are the project's output ids. Raises Invalid(TOO_EXPENSIVE) if the graph has too many nodes.
     """
     ends = [materialize(output) for output in outputs.values()]
-    nodes, ids, tensors = _serialize_nodes(ends)
+    nodes, ids, tensors = serialize_nodes(ends)
     if len(nodes) > MAX_NODES:
         why = f"the converted model has too many ops: {len(nodes):,} against {MAX_NODES:,}. {FEWER_NODES}"
         raise Invalid(Reason.TOO_EXPENSIVE, why, count=len(nodes), limit=MAX_NODES)
@@ -157,7 +166,7 @@ def write_model(outputs: Mapping[str, Value]) -> bytes:
     return encode_model(nodes, list(outputs), tensors)
 
 
-def _serialize_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str], dict[str, Array]]:
+def serialize_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str], dict[str, Array]]:
     """Serialize a graph: return its nodes as JSON, the ids of the output nodes `ends`, and its tensors.
 
     Equal nodes are merged, and equal tensors are stored once.

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.converters.graph.arithmetic import affine, linear
-from zarathustra.converters.graph.builder import Array, Node, Value, require
+from zarathustra.converters.graph.builder import POSITION, Array, Node, Value, require
 from zarathustra.converters.graph.shaping import take, transpose
 
 RESHAPES: Final = ("Reshape", "Flatten")
@@ -44,6 +44,8 @@ def read_constant(node: Node) -> Array | None:
     while node.op in (*MOVES, "Affine"):
         chain.append(node)
         (node,) = node.sources
+    if any(one.dtype == POSITION for step in (*chain, node) for one in step.tensors.values()):
+        return None
     if is_anchor(node):
         x = np.zeros(node.shape)
     elif node.op == "Div" and (b := read_constant(node.sources[1])) is not None:  # infinity is stored as 1 / 0

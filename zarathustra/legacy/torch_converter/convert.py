@@ -27,6 +27,7 @@ from zarathustra.legacy.torch_converter.libraries import simplify
 from zarathustra.legacy.torch_converter.naming import choose_ids
 from zarathustra.legacy.torch_converter.recorder import Recorder
 from zarathustra.legacy.torch_converter.verification import SAMPLES, verify
+from zarathustra.scoring.equivalent import EquivalentModule
 from zarathustra.scoring.model import GraphModule, build_module, load_tensors, save_base, save_parameters
 from zarathustra.store.unixfs import compute_cid
 
@@ -124,8 +125,11 @@ def _convert(
 def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> GraphModule:
     """Build a torch module from an architecture file and its weights, for inference or further training.
 
-    `base` is the file of frozen weights, if the architecture has one. Raises Invalid if a file is invalid.
+    `base` is the file of frozen weights, if the architecture has one. For a project from `create_continuous`, the
+    module has the state dict of the owner's class, but runs none of its code. Raises Invalid if a file is invalid.
     """
+    if (parsed := parse_architecture(architecture)).weights:
+        return EquivalentModule(parsed, parameters, base).eval()
     module = build_module(architecture, base)
     load_tensors(module, parse_trained(module.architecture, parameters))
     return module.eval()

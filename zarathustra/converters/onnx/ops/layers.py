@@ -136,17 +136,17 @@ def convert_layer_norm(
     inverse = divide(1, elementwise("Sqrt", add(mean(multiply(deviation, deviation), axes), epsilon)))
     stored = [weight, np.zeros(()) if bias is None else bias]
     if any(isinstance(one, Value) or one.ndim > len(axes) for one in stored):
-        return [add(multiply(_normalize(x, size, epsilon), weight), stored[1]), center, inverse]
+        return [add(multiply(normalize(x, size, epsilon), weight), stored[1]), center, inverse]
     scale, shift = (np.broadcast_to(np.asarray(one), x.shape[axis:]).ravel() for one in stored)
-    return [_normalize(x, size, epsilon, weight=scale, bias=shift), center, inverse]
+    return [normalize(x, size, epsilon, weight=scale, bias=shift), center, inverse]
 
 
 @converts("InstanceNormalization")
 def convert_instance_norm(x: Value, weight: Array, bias: Array, *, epsilon: float = 1e-5) -> Value:
-    return affine(_normalize(x, prod(x.shape[2:]), epsilon), align_channels(weight, x), align_channels(bias, x))
+    return affine(normalize(x, prod(x.shape[2:]), epsilon), align_channels(weight, x), align_channels(bias, x))
 
 
-def _normalize(x: Value, size: int, epsilon: float, *, weight: Array | None = None, bias: Array | None = None) -> Value:
+def normalize(x: Value, size: int, epsilon: float, *, weight: Array | None = None, bias: Array | None = None) -> Value:
     """Add a layer normalization over each group of `size` consecutive elements.
 
     The engine's epsilon is fixed. Scaling the input by c has the effect of dividing epsilon by c².

@@ -1,0 +1,105 @@
+"""Calls an owner's module, and handles the torch functions that must be seen before they become ATen operators."""
+
+import inspect
+import traceback
+from collections import defaultdict, deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack
+from typing import Any, Final
+
+import torch
+from torch import Tensor, nn
+from torch.overrides import TorchFunctionMode
+
+from zarathustra.converters.loading import summarize
+from zarathustra.converters.modules.tracer import BRANCHING, RefusalError, Tracer
+from zarathustra.converters.onnx.origins import quote_source
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.nodes import MAX_OUTPUTS
+
+LEAVES_TORCH: Final = (Tensor.numpy, Tensor.tolist, Tensor.__array__)
+
+
+def call_module(module: nn.Module, batch: Sequence[Tensor], *modes: AbstractContextManager[Any]) -> list[Tensor]:
+    """Run a module on a batch in these contexts, and return its outputs. Raises Invalid if it fails."""
+    try:
+        with ExitStack() as stack:
+            stack.callback(torch.backends.mha.set_fastpath_enabled, torch.backends.mha.get_fastpath_enabled())
+            torch.backends.mha.set_fastpath_enabled(False)  # it is one opaque operator
+            stack.enter_context(torch.set_grad_enabled(True))  # `forward` may differentiate, as for a Hamiltonian
+            for mode in modes:
+                stack.enter_context(mode)
+            returned = module(*(one.clone() for one in batch))  # it may change its inputs in place
+    except Invalid:
+        raise
+    except Exception as error:  # the owner's code may raise anything
+        shapes = ", ".join(str(list(one.shape)) for one in batch)
+        source = quote_source("".join(traceback.format_tb(error.__traceback__)))
+        why = f"the module fails on a batch of shape {shapes}{source}: {summarize(error)}"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. The first axis of each input must be a batch of any size") from error
+    return _list_outputs(returned, len(batch[0]))
+
+
+def _list_outputs(returned: Any, rows: int) -> list[Tensor]:
+    values = list(returned.values()) if isinstance(returned, Mapping) else returned
+    outputs = list(values) if isinstance(values, tuple | list) else [values]
+    if not 1 <= len(outputs) <= MAX_OUTPUTS or not all(isinstance(one, Tensor) for one in outputs):
+        found = ", ".join(type(one).__name__ for one in outputs)
+        why = f"`forward` must return a tensor, or a tuple or dict of up to {MAX_OUTPUTS} tensors, not ({found})"
+        raise Invalid(Reason.BAD_SHAPE, why)
+    for output in outputs:
+        if output.is_complex():
+            raise Invalid(Reason.BAD_SHAPE, "an output is complex: return `torch.view_as_real(z)` instead")
+        if output.shape[:1] != (rows,) or not output.numel():
+            why = f"an output has the shape {list(output.shape)} for {rows} samples, but needs a row for each"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}. Put the batch axis first, and `expand` a value that all share")
+    return [one.detach() for one in outputs]
+
+
+class Squeezes(TorchFunctionMode):
+    """Keeps `squeeze` from removing the batch axis of one sample, by replaying what it did to a larger batch."""
+
+    def __init__(self) -> None:
+        self.is_replaying = False
+        self._axes = defaultdict[object, deque[list[int]]](deque)
+
+    def __torch_function__(
+        self, func: Callable[..., Any], types: Any, args: Sequence[Any] = (), kwargs: Any = None
+    ) -> Any:
+        if func not in (torch.squeeze, Tensor.squeeze, Tensor.squeeze_) or not args:
+            return func(*args, **kwargs or {})
+        x, *dims = (*args, *(kwargs or {}).values())
+        frame: Any = inspect.currentframe()
+        recorded = self._axes[frame.f_back.f_code, frame.f_back.f_lineno]  # by line, as it may loop over samples
+        if not self.is_replaying:
+            asked = torch.tensor(dims or range(x.ndim)).flatten().tolist() if x.ndim else []
+            recorded.append([axis for axis in asked if x.shape[axis] == 1])
+        return func(x, recorded.popleft()) if self.is_replaying and recorded else func(x, *dims)
+
+
+class WholeCalls(TorchFunctionMode):
+    """Traces the functions that torch would unroll, or whose reading of values no operator shows."""
+
+    def __init__(self, tracer: Tracer) -> None:
+        self._tracer = tracer
+
+    def __torch_function__(
+        self, func: Callable[..., Any], types: Any, args: Sequence[Any] = (), kwargs: Any = None
+    ) -> Any:
+        tracer, options = self._tracer, kwargs or {}
+        if func is nn.functional.one_hot:
+            return self._encode_one_hot(*args, **options)
+        if func in LEAVES_TORCH and tracer.elements.is_traced(args[0]):
+            raise RefusalError(func.__name__, BRANCHING)
+        if func in (torch.lstm, torch.gru):
+            with tracer.paused():
+                if found := tracer.run_converter(func.__name__, args, options):
+                    tracer.record(func.__name__, outputs := func(*args), found)
+                    return outputs
+        return func(*args, **options)
+
+    def _encode_one_hot(self, codes: Tensor, num_classes: int = -1) -> Tensor:
+        if num_classes < 0 and self._tracer.elements.is_traced(codes):
+            raise RefusalError("one_hot", "its size depends on the data. Pass `num_classes`")
+        return (codes.unsqueeze(-1) == torch.arange(int(codes.max()) + 1 if num_classes < 0 else num_classes)).long()

@@ -1,0 +1,189 @@
+"""Traces a torch module, and writes the three files of an `architecture/4`."""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+import torch
+from safetensors.numpy import save
+from torch import Tensor, nn
+
+from zarathustra.converters.graph.builder import (
+    FEWER_NODES,
+    POSITION,
+    Array,
+    Value,
+    declare_input,
+    serialize_nodes,
+)
+from zarathustra.converters.modules.calls import Squeezes, WholeCalls, call_module
+from zarathustra.converters.modules.elements import Elements
+from zarathustra.converters.modules.state import list_tensors, sort_state
+from zarathustra.converters.modules.tracer import Tracer
+from zarathustra.converters.modules.verification import build_test_batch, require_independent_rows, verify
+from zarathustra.converters.torch_utils import copy_module
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.files.state_dicts import to_real_array
+from zarathustra.files.weights import encode_weights
+from zarathustra.formats.architecture import (
+    ARCHITECTURE_4,
+    FLOAT32,
+    FLOAT32_LARGE,
+    MAX_INPUTS,
+    MAX_MODULE_NODES,
+    MODULE_OPERATIONS,
+    Architecture,
+    Input,
+    parse_architecture,
+)
+from zarathustra.formats.module_state import FIXED_PREFIX, PARAMETER, StateTensor
+from zarathustra.store.unixfs import compute_cid
+
+MAX_INTEGER: Final = 2**24  # float32 holds all integers up to here
+
+Document = dict[str, Any]
+
+
+class ConvertedModule(NamedTuple):
+    """The contents of a project's architecture file, initial weights and base."""
+
+    architecture: bytes
+    weights: bytes
+    base: bytes
+
+
+def convert_module(module: nn.Module, example: object) -> ConvertedModule:
+    """Convert a torch module in evaluation mode, and verify the result against it. The module is not changed.
+
+    `example` is a batch, as a tensor or a NumPy array, or a tuple with a batch for each argument of `forward`. Raises
+    Invalid if operators cannot compute the module. For an unsupported call, the message quotes its line.
+    """
+    with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
+        torch.default_generator.manual_seed(0)
+        own = _prepare(module)
+        batch = build_test_batch(own, _read_example(example, own))
+        weights, fixed = sort_state(own, batch)
+        document, tensors = _trace(own, batch, weights)
+        require_independent_rows(own, batch)
+        base = _encode_base(tensors, fixed, list_tensors(own))
+        document |= {"weights": list(map(_describe_tensor, weights)), "fixed": list(map(_describe_tensor, fixed))}
+        raw, architecture = _encode_architecture(document | {"base": {"cid": compute_cid(base)}})
+        verify(own, batch, architecture, base)
+    return ConvertedModule(raw, encode_weights(own, architecture, base), base)
+
+
+def _prepare(module: nn.Module) -> nn.Module:
+    """Return a copy on the CPU, in evaluation mode and with at least float32 precision."""
+    if not isinstance(module, nn.Module):
+        raise Invalid(Reason.BAD_ARGUMENT, f"expected an instance of torch.nn.Module, not a {type(module).__name__}")
+    if isinstance(module, nn.DataParallel | nn.parallel.DistributedDataParallel):
+        return _prepare(module.module)
+    if any(map(nn.parameter.is_lazy, module.parameters())):
+        raise Invalid(Reason.BAD_SHAPE, "the module has lazy layers: call it on a batch first")
+    own = copy_module(getattr(module, "_orig_mod", module)).cpu()  # without the wrapper of torch.compile
+    own.eval()
+    return own.float() if any(one.dtype in (torch.float16, torch.bfloat16) for one in own.parameters()) else own
+
+
+def _read_example(example: object, module: nn.Module) -> list[Tensor]:
+    """Return the example's batches as bool, int64 or the module's floating-point type."""
+    given = list(example) if isinstance(example, tuple) else [example]
+    are_batches = all(isinstance(one, Tensor | np.ndarray) and one.ndim and all(one.shape) for one in given)
+    if not are_batches or len(given) > MAX_INPUTS or len({len(one) for one in given}) != 1:
+        why = f"the example must be a tensor or an array with a row for each sample, or a tuple of up to {MAX_INPUTS}"
+        raise Invalid(Reason.BAD_SHAPE, f"{why} with equally many rows. Make an input that all samples share a buffer")
+    largest = max(module.parameters(), key=Tensor.numel, default=torch.zeros(1))
+    return [_cast_batch(one, torch.promote_types(largest.real.dtype, torch.float32)) for one in given]
+
+
+def _cast_batch(batch: Tensor | Array, floats: torch.dtype) -> Tensor:
+    values = to_real_array(batch)
+    if values.ndim != batch.ndim or values.dtype.kind not in "fiub":
+        why = f"an input has the dtype {batch.dtype}. Pass real numbers, such as the two parts of complex ones"
+        raise Invalid(Reason.BAD_SHAPE, why)
+    if values.dtype.kind in "iu" and np.abs(values).max() > MAX_INTEGER:
+        raise Invalid(Reason.OUT_OF_RANGE, f"an integer input exceeds {MAX_INTEGER:,}, so float32 would round it")
+    return torch.tensor(values.copy()).to({"f": floats, "b": torch.bool}.get(values.dtype.kind, torch.int64))
+
+
+def _trace(
+    module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor]
+) -> tuple[Document, dict[str, Array]]:
+    """Run a copy of the module on one sample. Return the architecture's entries for its graph, and the nodes' tensors."""
+    squeezes = Squeezes()
+    call_module(copy_module(module), batch, squeezes)
+    squeezes.is_replaying = True
+    traced, sample = copy_module(module), [one[:1].clone() for one in batch]
+    inputs = [Input(name, tuple(one.shape[1:]) or (1,), is_integer=False) for name, one in _number("x", sample).items()]
+    values, tensors = list(map(declare_input, inputs)), list_tensors(traced)
+    elements = Elements([tensors[one.name].detach() for one in weights], min(values, key=lambda value: value.size))
+    for tensor, value in zip(sample, values, strict=True):
+        elements.set_ids(tensor, elements.add_value(value).ids)
+    tracer = Tracer(elements)
+    outputs = call_module(traced, sample, tracer, WholeCalls(tracer), squeezes)
+    named = {name: elements.read(one)[0].value for name, one in _number("y", outputs).items()}
+    nodes, stored = _serialize(named)
+    document = {
+        "takes": list(map(_describe_batch, sample)),
+        "returns": list(map(_describe_batch, outputs)),
+        "inputs": [{"id": item.id, "shape": item.shape} for item in inputs],
+        "outputs": list(named),
+        "nodes": nodes,
+    }
+    return document, stored
+
+
+def _number(letter: str, tensors: Sequence[Tensor]) -> dict[str, Tensor]:
+    return {f"{letter}{number}" if len(tensors) > 1 else letter: one for number, one in enumerate(tensors)}
+
+
+def _serialize(outputs: Mapping[str, Value]) -> tuple[list[Document], dict[str, Array]]:
+    nodes: list[Document]
+    nodes, ids, tensors = serialize_nodes([one.node for one in outputs.values()])
+    for node in nodes:  # without defaults, the largest graph fits in the file
+        kinds = MODULE_OPERATIONS[node["op"]].arguments
+        if given := {name: value for name, value in node.pop("args").items() if value != kinds[name].default}:
+            node["args"] = given
+    for (name, output), source in zip(outputs.items(), ids, strict=True):
+        nodes.append({"id": name, "op": "Reshape", "in": [source], "args": {"shape": output.shape or (1,)}})
+    if len(nodes) > MAX_MODULE_NODES:
+        why = f"the module needs {len(nodes):,} ops, and the limit is {MAX_MODULE_NODES:,}. {FEWER_NODES}"
+        raise Invalid(Reason.TOO_EXPENSIVE, why)
+    if all(one.dtype != POSITION for one in tensors.values()):
+        raise Invalid(Reason.BAD_GRAPH, "no output depends on a trainable parameter, so nobody could improve it")
+    return nodes, tensors
+
+
+def _describe_batch(batch: Tensor) -> Document:
+    dtype = "float32" if batch.is_floating_point() else "bool" if batch.dtype == torch.bool else "int64"
+    return {"shape": list(batch.shape[1:]), "dtype": dtype}
+
+
+def _describe_tensor(one: StateTensor) -> Document:
+    role = {} if one.role == PARAMETER else {"role": one.role}
+    return {"names": one.names, "shape": one.shape, **role, **({"complex": True} if one.is_complex else {})}
+
+
+def _encode_base(tensors: Mapping[str, Array], fixed: Sequence[StateTensor], state: Mapping[str, Any]) -> bytes:
+    arrays = {name: one.view(np.int32) if one.dtype == POSITION else one for name, one in tensors.items()}
+    for one in fixed:
+        values = to_real_array(state[one.name]).reshape(one.stored_shape)
+        dtype = {"f": np.promote_types(values.dtype, np.float32), "b": values.dtype}.get(values.dtype.kind, np.int64)
+        arrays[FIXED_PREFIX + one.name] = values.astype(dtype)
+    return bytes(save({name: np.ascontiguousarray(one) for name, one in arrays.items()}))
+
+
+def _encode_architecture(document: Document, engine: str = FLOAT32) -> tuple[bytes, Architecture]:
+    """Encode and parse the architecture. It gets the large engine, which fewer operators run, only if it must."""
+    raw = json.dumps({"format": ARCHITECTURE_4, "engine": engine, **document}, separators=(",", ":")).encode()
+    try:
+        return raw, parse_architecture(raw)
+    except Invalid as error:
+        if error.reason not in (Reason.TOO_EXPENSIVE, Reason.OVERSIZE):
+            raise
+        if engine == FLOAT32:
+            return _encode_architecture(document, FLOAT32_LARGE)
+        why = f"the module is too large for operators ({error.message}): use fewer layers or smaller inputs"
+        raise Invalid(error.reason, why, **error.details) from error

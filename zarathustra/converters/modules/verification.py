@@ -1,0 +1,111 @@
+"""Checks that operators will compute what the owner's module does, on varied inputs and for any weights."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from zarathustra.converters.graph.builder import Array
+from zarathustra.converters.modules.calls import call_module
+from zarathustra.converters.modules.state import perturb
+from zarathustra.converters.torch_utils import copy_module
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.files.weights import encode_weights
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.parameters import parse_model
+from zarathustra.scoring.float32.graph import Graph
+
+ROWS: Final = 7  # from the example, and as many variations of them
+# An output may be off by these fractions of its range over the rows and of the largest output. Since some modules
+# amplify rounding errors, it may also be off by as much as JITTER in the weights changes it.
+TOLERANCE: Final = 5e-4
+ROUNDING: Final = 1e-5
+JITTER: Final = 1e-5
+UNREPEATABLE: Final = (
+    "the module returns other values when it is called again, in evaluation mode. Take random numbers and any state "
+    "as inputs, and return the new state as an output"
+)
+MIXES_ROWS: Final = (
+    "the module's output for a sample depends on the rest of the batch. Look for a reduction without `dim`, a layer "
+    "without `batch_first=True`, or a BatchNorm without running statistics"
+)
+DIFFERS: Final = (
+    "operators would compute other outputs than the module{}. They use float32, and round magnitudes below 1e-12 to 0: "
+    "rescale very small or very precise values. Also keep all of `forward` in torch tensors"
+)
+
+
+def build_test_batch(module: nn.Module, example: Sequence[Tensor]) -> list[Tensor]:
+    """Return rows of the example, followed by variations that the module accepts. Zeros alone would prove nothing."""
+    rows = [one[torch.arange(ROWS) % len(one)] for one in example]
+    batch = [torch.cat([one, one.flip(0)]) for one in rows]
+    for number, one in enumerate(rows):
+        varied = [*batch[:number], torch.cat([one, _vary(one)]), *batch[number + 1 :]]
+        with suppress(Invalid):
+            call_module(copy_module(module), varied)
+            batch = varied
+    return batch
+
+
+def _vary(rows: Tensor) -> Tensor:
+    if not rows.is_floating_point():
+        return torch.randint(int(rows.min()), max(int(rows.max()), 1) + 1, rows.shape).to(rows.dtype)
+    noise = torch.randn_like(rows)
+    return rows * (noise / 2).exp() if rows.any() else noise
+
+
+def require_independent_rows(module: nn.Module, batch: Sequence[Tensor]) -> None:
+    """Raise Invalid if a sample's outputs depend on chance, on earlier calls or on other samples."""
+    expected, limits = _compute_reference(module, batch)
+    used = copy_module(module)
+    call_module(used, batch)
+    _require_close(_run(used, batch), expected, limits, UNREPEATABLE)
+    rows = [-1, 1, -2]
+    found = _run(copy_module(module), [one[rows] for one in batch])
+    _require_close(found, expected[rows], limits, MIXES_ROWS)
+
+
+def verify(module: nn.Module, batch: Sequence[Tensor], architecture: Architecture, base: bytes) -> None:
+    """Raise Invalid unless the engine agrees with the module, also for other weights, since zeros hide errors."""
+    samples = {
+        item.id: one.double().numpy().reshape(-1, *item.shape)
+        for item, one in zip(architecture.inputs, batch, strict=True)
+    }
+    changed = perturb(module, [one.name for one in architecture.weights], 0.1)
+    for one, when in ((module, ""), (changed, " once its weights change")):
+        graph = Graph(
+            architecture, parse_model(architecture, base, encode_weights(one.state_dict(), architecture, base))
+        )
+        outputs = graph.compute(samples)
+        found = np.hstack([outputs[name].reshape(len(batch[0]), -1) for name in architecture.outputs])
+        _require_close(found, *_compute_reference(one, batch), DIFFERS.format(when))
+
+
+def _run(module: nn.Module, batch: Sequence[Tensor]) -> Array:
+    """Return all outputs side by side, with a row for each sample."""
+    return np.hstack([one.double().reshape(len(one), -1).numpy() for one in call_module(module, batch)])
+
+
+def _compute_reference(module: nn.Module, batch: Sequence[Tensor]) -> tuple[Array, Array]:
+    """Return a module's outputs, and the error that each may have."""
+    expected = _run(copy_module(module), batch)
+    if not np.isfinite(expected).all(axis=1).any():
+        why = "the module returns NaN or infinity, which operators reject. Pass a realistic example, and mask with -1e9"
+        raise Invalid(Reason.NOT_FINITE, why)
+    jittered = _run(perturb(module, [name for name, _ in module.named_parameters()], JITTER), batch)
+    finite, other = (np.where(np.isfinite(one), one, 0) for one in (expected, jittered))
+    sensitivity = np.abs(finite - other).max(axis=0)
+    return expected, TOLERANCE * np.ptp(finite, axis=0) + ROUNDING * np.abs(finite).max() + sensitivity
+
+
+def _require_close(found: Array, expected: Array, limits: Array, why: str) -> None:
+    if found.shape != expected.shape:
+        raise Invalid(Reason.BAD_SHAPE, why)
+    with np.errstate(invalid="ignore"):
+        is_wrong = np.isfinite(expected).all(axis=1, keepdims=True) & ~(np.abs(found - expected) <= limits)
+    if is_wrong.any():
+        raise Invalid(Reason.BAD_SHAPE, why, found=f"{found[is_wrong][0]:.6g}", expected=f"{expected[is_wrong][0]:.6g}")

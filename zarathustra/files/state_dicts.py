@@ -1,0 +1,134 @@
+"""Turns a state dict into the weights file of an `architecture/4`, which names every tensor of the owner's module."""
+
+from collections.abc import Collection, Iterator, Mapping
+from math import prod
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.files.arrays import PARAMETERS, encode_arrays, to_array
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.module_state import FIXED_PREFIX, NAME, StateTensor
+from zarathustra.formats.parameters import parse_base
+
+COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter; NumPy may have given it a dimension
+COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
+MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
+ROUNDING: Final = 1e-5  # a computed buffer, such as a table of sines, differs between machines in its last bits
+OTHER_CLASS: Final = "Use the owner's class with the owner's arguments, or the module from `zarathustra.to_torch`"
+TORCH_TABLES: Final = ("_parameters", "_buffers", "_modules", "_flat_weights")
+
+
+def encode_state(
+    checkpoint: Mapping[str, Any], architecture: Architecture, base: bytes, attributes: Mapping[str, Any]
+) -> bytes:
+    """Return a checkpoint's weights as float32. Raises Invalid unless they mean the same in the owner's module."""
+    found = match_names(checkpoint, architecture, attributes)
+    given = [one for one in architecture.fixed if found.keys() & one.names]
+    published = parse_base(architecture, base) if given else {}
+    for one in given:
+        if not _is_close(_read_tensor(one, found), published[FIXED_PREFIX + one.name]):
+            why = f"`{one.name}` differs from the project's, which contributors cannot change"
+            remedy = "Start from `zarathustra.load_champion(module, folder)`, and do not train or round it"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}. {remedy}")
+    with np.errstate(over="ignore"):  # validation reports infinity
+        weights = {one.name: _read_tensor(one, found).astype(np.float32) for one in architecture.weights}
+    return encode_arrays(weights, PARAMETERS)
+
+
+def match_names(
+    checkpoint: Mapping[str, Any], architecture: Architecture, attributes: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the tensors of a checkpoint and a module's attributes by the owner's names, without a wrapper's prefix.
+
+    Raises Invalid(BAD_SHAPE) if a weight is missing, a tensor is unknown, or a shape differs.
+    """
+    saved = dict(_iter_tensors(checkpoint))
+    prefix = _find_prefix(saved, architecture.weights)
+    tensors = dict(_iter_tensors(attributes)) | saved
+    found = {name.removeprefix(prefix): one for name, one in tensors.items() if name.startswith(prefix)}
+    known = {name: one for one in architecture.weights + architecture.fixed for name in one.names}
+    for name, tensor in found.items():
+        if name in known:
+            _validate_shape(name, tensor, known[name])
+        elif prefix + name in saved and not name.endswith(COUNTER):
+            raise Invalid(Reason.BAD_SHAPE, f"the project's model has no tensor `{name}`. {OTHER_CLASS}")
+    return found
+
+
+def _find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str:
+    """Return the one prefix under which all weights are found."""
+    prefixes = {name.removesuffix(end) for end in weights[0].names for name in names if name.endswith(f".{end}")}
+    missing = {
+        prefix: [one.name for one in weights if not any(prefix + name in names for name in one.names)]
+        for prefix in ("", *sorted(prefixes))
+    }
+    complete = [prefix for prefix, lacking in missing.items() if not lacking]
+    if not complete:
+        first, *others = min(missing.values(), key=len)
+        more = f" and {len(others)} more" if others else ""
+        raise Invalid(Reason.BAD_SHAPE, f"the model lacks the project's weight `{first}`{more}. {OTHER_CLASS}")
+    if complete[0] and len(complete) > 1:
+        places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)
+        raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: save the one that you mean")
+    return complete[0]
+
+
+def _validate_shape(name: str, tensor: Any, wanted: StateTensor) -> None:
+    shape, is_complex = tuple(tensor.shape), "complex" in str(tensor.dtype)
+    if (shape, is_complex) not in ((wanted.shape, wanted.is_complex), (wanted.stored_shape, False)):
+        kind = "complex" if wanted.is_complex else "real"
+        why = f"`{name}` has the shape {list(shape)}, but the project's is {kind} with the shape {list(wanted.shape)}"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. {OTHER_CLASS}")
+
+
+def _read_tensor(one: StateTensor, found: Mapping[str, Any]) -> NDArray[Any]:
+    first, *others = (to_real_array(found[name]).reshape(one.stored_shape) for name in one.names if name in found)
+    if not all(np.array_equal(first, other, equal_nan=True) for other in others):
+        raise Invalid(Reason.BAD_SHAPE, f"the project ties {' and '.join(one.names)}, but they differ. {OTHER_CLASS}")
+    return first
+
+
+def _is_close(found: NDArray[Any], published: NDArray[Any]) -> bool:
+    if published.dtype.kind != "f":
+        return np.array_equal(found, published)
+    typical = np.quantile(np.abs(np.nan_to_num(published, posinf=0, neginf=0)), 0.5, method="lower")
+    return np.allclose(found, published, ROUNDING, ROUNDING * min(typical, 1), equal_nan=True)
+
+
+def list_attributes(module: Any) -> dict[str, Any]:
+    """Return the tensors and arrays of a torch module that its state dict lacks, also those in lists and dicts."""
+    held = {
+        f"{path}.{name}".lstrip("."): value
+        for path, part in module.named_modules(remove_duplicate=False)
+        for name, value in (*vars(part).items(), *part.named_buffers(recurse=False, remove_duplicate=False))
+        if name not in TORCH_TABLES
+    }
+    saved = dict(_iter_tensors(module.state_dict()))
+    return {
+        name: one
+        for name, one in _iter_tensors(held)
+        if name not in saved and NAME.fullmatch(name) and not isinstance(one, np.generic)
+    }
+
+
+def _iter_tensors(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Any]]:
+    """Yield the numeric, non-empty tensors and arrays in nested containers, with their dotted paths."""
+    is_array = isinstance(value, np.ndarray | np.generic) and value.dtype.kind in "fiubc"
+    if is_array or (hasattr(type(value), "detach") and hasattr(value, "shape")):
+        if prod(value.shape):
+            yield ".".join(path).replace(f"{COMPILED}.", ""), value
+    elif isinstance(value, Mapping | list | tuple) and len(path) <= MAX_DEPTH:
+        for key, item in value.items() if isinstance(value, Mapping) else enumerate(value):
+            yield from _iter_tensors(item, (*path, str(key)))
+    elif hasattr(type(value), "named_modules"):  # a layer in a plain list
+        yield from _iter_tensors(value.state_dict(), path)
+
+
+def to_real_array(values: Any) -> NDArray[Any]:
+    """Return a tensor or an array as a dense array, in which a complex number is a last axis of two."""
+    array = to_array(values.to_dense().resolve_conj().resolve_neg() if hasattr(values, "detach") else values)
+    return np.stack([array.real, array.imag], -1) if array.dtype.kind == "c" else array

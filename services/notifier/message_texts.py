@@ -46,7 +46,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.DisputeResolved: "{place}: the dispute about the verdict is resolved.",
         events.ConflictProven: "{place}: operators were slashed for conflicting votes.",
         events.ProjectCreated: "{place} was published.",
-        events.ProjectOpened: "{place} is open for submissions. The score to beat is {champion_score}.",
+        events.ProjectOpened: "{place} is open for submissions: see `zarathustra project show {project_id}`.",
         events.MetadataChanged: "{place} was updated: see `zarathustra project updates {project_id}`.",
         events.ProjectClosed: "{place} is closed.",
         events.ProjectSuspended: "{place} is suspended: its own artefacts failed.",

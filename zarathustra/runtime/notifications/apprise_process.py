@@ -9,7 +9,8 @@ from typing import Final
 from zarathustra.runtime.notifications import announce
 
 TIMEOUT_SECONDS: Final = 60.0
-PASSED_ON: Final = ("PATH", "PYTHONPATH", "HOME", "LANG")  # no secrets, and no proxy that would bypass the SSRF guard
+# No secrets, and no proxy that would bypass the SSRF guard.
+PASSED_ON: Final = ("PATH", "PYTHONPATH", "HOME", "LANG", "SSL_CERT_FILE", "SSL_CERT_DIR", "REQUESTS_CA_BUNDLE")
 
 
 async def run_apprise(
@@ -21,7 +22,7 @@ async def run_apprise(
         sys.executable,
         "-m",
         announce.__name__,
-        env={name: os.environ[name] for name in PASSED_ON if name in os.environ},
+        env=_build_environment(),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.DEVNULL,
         stderr=asyncio.subprocess.DEVNULL,  # Apprise logs URLs there, including their tokens
@@ -34,3 +35,10 @@ async def run_apprise(
             process.kill()
         status = await process.wait()
     return status
+
+
+def _build_environment() -> dict[str, str]:
+    environment = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
+    if authorities := environment.get("SSL_CERT_FILE"):  # chat services are called with requests, which ignores it
+        environment.setdefault("REQUESTS_CA_BUNDLE", authorities)
+    return environment

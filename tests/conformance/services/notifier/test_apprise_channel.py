@@ -14,6 +14,8 @@ from services.notifier.apprise_channel import MAX_TEXT, AppriseChannel, join_tex
 from services.notifier.handlers import Notification
 from services.notifier.outbox import Message
 from services.notifier.rules import Channel
+from tests.kit.nginx import serve_nginx
+from tests.kit.signing.certificates import make_certificates
 from tests.kit.waiting import within
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -51,6 +53,18 @@ async def test_message_is_delivered_when_private_addresses_are_allowed() -> None
     async with receiving() as (url, receiver):
         await within(open_channel(url, may_be_private=True).send([MESSAGE, MESSAGE]))
     assert receiver.texts == [f"{MESSAGE.text}\n\n{MESSAGE.text}"]
+
+
+async def test_server_with_an_organizations_certificate_is_trusted_only_through_ssl_cert_file(tmp_path, monkeypatch):
+    tls = make_certificates(tmp_path, "127.0.0.1")
+    monkeypatch.delenv("REQUESTS_CA_BUNDLE", raising=False)
+    async with receiving() as (url, receiver), serve_nginx(url.replace("json", "http"), tls=tls) as secure:
+        channel = open_channel(secure.replace("https", "jsons"), may_be_private=True)
+        with pytest.raises(Retry):
+            await channel.send([MESSAGE])
+        monkeypatch.setenv("SSL_CERT_FILE", str(tls.ca_file))
+        await channel.send([MESSAGE])
+    assert receiver.texts == [MESSAGE.text]
 
 
 async def test_many_messages_of_one_kind_do_not_hide_another_kind():

@@ -13,10 +13,13 @@ from tests.kit.paths import ROOT
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.administrator.address import parse_server_url
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_FILE
 from zarathustra.sdk.administration.private_chain import admit_account, bootstrap_network
 from zarathustra.sdk.administration.private_network import PrivateFolder
+from zarathustra.sdk.administration.upgrade import plan_upgrade
 from zarathustra.sdk.network.client import open_client
-from zarathustra.sdk.network.config import load_network_file
+from zarathustra.sdk.network.config import dump_network, load_network_file
 from zarathustra.sdk.operators.gateway import fetch_gateway_url
 from zarathustra.signing.ecdsa import compute_address
 
@@ -77,3 +80,24 @@ async def test_repeated_steps_keep_the_keys_and_pay_only_once(tmp_path: Path) ->
     assert file.is_private
     periods = file.record.parameters
     assert min(periods.claim_time_s, periods.turn_time_s, periods.release_time_s) > 3 * 86_400
+
+
+async def test_move_and_upgrade_change_only_their_own_parts_of_the_network_file(tmp_path: Path) -> None:
+    folder, moved, other = PrivateFolder(tmp_path / "lab"), "https://ml.example.test", "http://other/relayer"
+    folder.create(URL(SITE), TEMPLATES, {}, image="image:0.6.0.dev0")
+    async with Anvil(log_file=tmp_path / "anvil.log") as chain, HttpRpc([chain.url]) as rpc:
+        await chain.fund(rpc, compute_address(key := folder.load_administrator_key()), 10**24)
+        options = {"rpc_url": chain.url, "chain_id": chain.chain_id, "on_step": lambda *_: None}
+        await bootstrap_network(folder, SITE, **options)
+        file = load_network_file(folder.network_file)
+        file = replace(file, relayers=(*file.relayers, other), formats=RELEASE_0_6.formats)
+        folder.network_file.write_text(dump_network(file))
+        await bootstrap_network(folder, moved, **options)
+        async with open_client(replace(file.network, rpc_urls=(chain.url,)), key) as client:
+            assert await fetch_gateway_url(client.reader, folder.operator.operator_id) == f"{moved}/gateway"
+            assert await client.reader.market.fetch_latest_set_version() == 1
+    file = replace(file, rpc_urls=(f"{moved}/rpc",), relayers=(f"{moved}/relayer", other))
+    assert load_network_file(folder.network_file) == file
+    (folder.path / RELEASE_FILE).unlink()
+    plan_upgrade(folder, TEMPLATES).apply()
+    assert load_network_file(folder.network_file) == replace(file, formats=OPT_IN_FORMATS)

@@ -34,7 +34,10 @@ from zarathustra.sdk.administration.server_address import ServerAddress, load_ce
 from zarathustra.sdk.network.published import fetch_network_file
 
 CADDY, COMPOSE = (shutil.which(name, path=os.getenv("WEB_PROGRAMS")) for name in ("caddy", "docker-compose"))
-pytestmark = pytest.mark.skipif(not (CADDY and COMPOSE), reason="needs Caddy and Docker Compose in WEB_PROGRAMS")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not (CADDY and COMPOSE), reason="needs Caddy and Docker Compose in WEB_PROGRAMS"),
+]
 
 ANN, BOB, OUTSIDER = "127.0.1.1", "127.0.1.2", "127.0.2.1"
 ROUTES = ("/", "/v1/projects", "/gateway/ipfs/a", "/relayer/v1/names")

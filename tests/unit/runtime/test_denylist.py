@@ -41,3 +41,8 @@ def test_metric_shows_typos_and_a_lost_file_until_they_are_fixed(tmp_path: Path)
     path.unlink()
     assert b"denylist_errors 1.0" in metrics.render()
     assert DenylistFile().count_errors() == 0
+
+
+def test_shortened_address_and_quoted_name_are_reported_because_they_would_match_nobody() -> None:
+    denylist = parse_denylist('name Rude Name # why\nname 0x12ab…34\nname "Rude"\nname Ann, Bob\nname')
+    assert (denylist.names, denylist.bad_lines) == ({"Rude Name"}, (2, 3, 4, 5))

@@ -8,7 +8,7 @@ from zarathustra.sdk.operators.compose import format_variables
 
 _ASSIGNMENT: Final = re.compile(
     r"""^[ \t]*(?:export[ \t]+)?(?P<name>\w+)[ \t]*[=:][ \t]*
-    (?:'(?P<single>(?:\\.|[^'\\])*)'|"(?P<double>(?:\\.|[^"\\])*)"|(?P<bare>.*?))
+    (?:'(?P<single>(?:\\.|[^'\\])*)'|"(?P<double>(?:\\.|[^"\\])*)"|(?P<bare>(?!\#).*?))
     (?P<comment>[ \t]+\#.*)?[ \t]*$""",
     re.MULTILINE | re.VERBOSE,
 )

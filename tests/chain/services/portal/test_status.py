@@ -15,8 +15,11 @@ from tests.kit.portal.market import MarketChain, enter, publish
 from tests.kit.portal.relayer import DIGESTS, serve_relayer
 from tests.kit.portal.site import SHORT_S, Site, open_site
 from tests.kit.waiting import until
-from zarathustra.chain.gateways import GatewaysContract
+from zarathustra.chain.gateways import GatewaysContract, GatewaysReader
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.core.errors import Outage, Retry
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.gateways.handshake import Handshake
 from zarathustra.runtime.http import serve_http
@@ -93,6 +96,39 @@ async def test_status_follows_each_fault_and_its_repair(market, tmp_path, monkey
         chain.mine(*enter(1, 1, Outcome.WORSE, 0)[:2])  # in 1970
         site.publish(chain.records)
         await expect(site, 503, gateways="warning", tasks="failing")
+
+
+class FailingRpc(Rpc):
+    def __init__(self, rpc):
+        self.rpc, self.error = rpc, None
+
+    async def call_many(self, calls):
+        if self.error:
+            raise self.error
+        return await self.rpc.call_many(calls)
+
+
+async def test_private_website_explains_outages_and_promises_no_payment(market, tmp_path, monkeypatch):
+    for name in ("ROUND_SECONDS", "START_ROUND_SECONDS"):
+        monkeypatch.setattr(monitor, name, SHORT_S)
+    rpc, published = FailingRpc(market.rpc), "https://127.0.0.1:1/gateway"
+    options = {"deployment": market.deployment, "peer_networks": ("127.0.0.0/8",), "private_network": True}
+    async with serve_gateways(market):
+        (internal,) = (await GatewaysReader(rpc, market.deployment).fetch_urls(OPERATORS[:1])).values()
+        await GatewaysContract(market.owner, market.deployment).set_url(OPERATORS[0], published)
+        options["internal_gateways"] = (f"{published}={internal}",)
+        async with open_site(tmp_path, MarketChain(), rpc=rpc, **options) as site:
+            home = await site.wait_for("/", "The network is still starting")
+            assert [word for word in (b"paid", b"pays", b"payment", b"escrow") if word in home.lower()] == []
+            async with site.database.write() as connection:
+                await store_tip(connection, Header(9, bytes(32), bytes(32), int(time.time())))
+            for kind, notice in ((Outage, "The disk is full."), (Retry, "The chain does not respond")):
+                await expect(site, 200)
+                assert b'id="outage"' not in (await site.ask("/"))[2]
+                rpc.error = kind(Reason.RPC_UNREACHABLE, "the disk is full")
+                await site.wait_for("/", notice)
+                await expect(site, 503, chain="failing")
+                rpc.error = None
 
 
 async def test_balances_are_read_once_between_two_readings_of_the_chain(market):

@@ -89,6 +89,9 @@ def import_model(
     preprocessing or the model decides. For sentences, a model that takes an attention mask gets one. For photos, the
     model gets its usual scaling of the pixels, or one that fits the `targets` clearly better.
 
+    With `outputs="raw"`, a network keeps its final sigmoid or softmax, and a classifier returns its probabilities.
+    "inferred" is like the default, but warns if probabilities become logits.
+
     `fitted_on` is the table that was passed to `fit`, and needs all of the project's `rows`. If its columns were
     edited, the model is refused, or with `force` there is a warning.
 
@@ -104,7 +107,8 @@ def import_model(
         _read_model_within_limits(architecture, loaded[0])
         return bytes(loaded[0])
     target = getattr(preprocessing, "target", None)
-    wanted = outputs or (target and ("logits" if target.classes else "values"))
+    inferred: Wanted = target and ("logits" if target.classes else "values")
+    wanted = (inferred or outputs) if outputs in (None, "inferred") else outputs
     project, notes = (
         _Project(architecture, preprocessing, _select_rows(rows, architecture), targets, wanted, table, force),
         list[str](),
@@ -156,6 +160,15 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})
     verify(*_read_model_within_limits(architecture, content), original, adapted, real)
     notes += original.columns.list_warnings() if original.columns else ()
+    if project.wanted == "raw" and adapted[0].has_classes:
+        adapted = [one.restore_probabilities() for one in adapted]
+        content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})
+        _read_model_within_limits(architecture, content)
+    elif project.wanted == "inferred" and predictions[0].is_classifier:
+        notes.append(
+            "this project's evaluator gets logits, so the model's final sigmoid or softmax is undone. Read "
+            "evaluator.py, and check the score with `submission dry-run` before you submit"
+        )
     return adapted, content
 
 
@@ -247,7 +260,10 @@ def _convert_onnx_or_torch(model: Any, project: _Project, notes: list[str]) -> t
     # A regressor may end in a sigmoid, too.
     kind = Kind.PROBABILITIES if found.is_probabilities and project.wanted != "values" else Kind.SCORES
     first, *others = found.outputs
-    predictions = [Prediction(first, kind, found.classes), *(Prediction(one, Kind.SCORES) for one in others)]
+    classes = found.classes
+    if project.wanted == "raw" and not (classes and found.is_probabilities):
+        kind, classes = Kind.SCORES, ()
+    predictions = [Prediction(first, kind, classes), *(Prediction(one, Kind.SCORES) for one in others)]
     described = _get_columns(preprocessing)
     columns = _declare_columns(architecture, described, real, None) if described else None
     return predictions, Original([found.run], columns, found.is_exact, found.precision)

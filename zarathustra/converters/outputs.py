@@ -19,7 +19,7 @@ from zarathustra.formats.preprocessing import match_categories
 
 MIN_PROBABILITY: Final = 1e-9  # in place of 0, whose logarithm is infinite
 
-Wanted = Literal["logits", "values"] | None
+Wanted = Literal["logits", "values", "raw", "inferred"] | None
 Choose = Callable[["Prediction", Sequence[Array]], Array]  # picks one of several ways to match the classes
 
 
@@ -70,6 +70,12 @@ class Adapted:
     has_classes: bool = False
     threshold: float | None = None
 
+    def restore_probabilities(self) -> "Adapted":
+        """Return a classifier's output as the probabilities that the original reports, and any other as it is."""
+        if not self.has_classes:
+            return self
+        return Adapted(softmax(self.value) if self.value.size > 1 else elementwise("Sigmoid", self.value), np.asarray)
+
     def apply_threshold(self) -> Value:
         """Return the output, shifted so that the second class has the larger logit above the threshold."""
         if self.threshold is None:
@@ -119,7 +125,7 @@ def adapt(
         why = f"the model's output has shape {x.shape}, but the project needs {shape}"
         advice = ". For one model per target, fit a MultiOutputRegressor" if wanted == "values" and x.size == 1 else ""
         raise Invalid(Reason.BAD_SHAPE, why + advice)
-    if kind is Kind.PROBABILITIES:
+    if kind is Kind.PROBABILITIES and wanted != "raw":
         return Adapted(
             _log_probabilities(x).reshape(shape), lambda original: np.log(np.maximum(original, MIN_PROBABILITY))
         )

@@ -86,6 +86,13 @@ class ProjectSpec:
     def has_python_evaluator(self) -> bool:
         return is_python(self.get_file("evaluator"))
 
+    @property
+    def has_raw_outputs(self) -> bool:
+        """Whether a model for a Python evaluator is converted with its final sigmoid or softmax."""
+        with suppress(Invalid):
+            return self.metadata.has_raw_outputs
+        return False
+
     @cached_property
     def holdout(self) -> Holdout | None:
         """The hidden test set that the evaluator declares, if any."""

@@ -133,7 +133,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     artefacts = await fetch_artefacts(reader, project_id, attachments=False)
     require_torch(artefacts.architecture)
     architecture = artefacts.spec.architecture
-    parameters = fit_submission(parameters, architecture)
+    parameters = fit_submission(parameters, architecture, artefacts.base)
     request = _build_request(project, artefacts, parameters)
     if artefacts.spec.is_competition:
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -15,11 +16,10 @@ from zarathustra.files.user_files import (
     TEST_SET,
     read_data_set,
     read_file,
-    read_parameters,
     read_text,
     write_file,
 )
-from zarathustra.files.weights import fit_parameters
+from zarathustra.files.weights import encode_weights, read_base
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import IPFS, LINKED_FILES, link_preprocessing, set_link
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
@@ -55,11 +55,13 @@ def load_artefacts(folder: Path) -> Artefacts:
     Invalid(BAD_JSON) with the position in the file, and Invalid(BAD_EVALUATOR) if there are two evaluators.
     """
     architecture = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
-    base, architecture = _read_referenced_file(folder / BASE, read_parameters, architecture)
+    base, architecture = _read_referenced_file(
+        folder / BASE, partial(read_base, architecture=architecture), architecture
+    )
     data, evaluator = _read_referenced_file(folder / DATA, read_data_set, _read_evaluator(folder))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
     spec = _read_preprocessing(folder / PREPROCESSING).extend(architecture=architecture, evaluator=evaluator)
-    parameters, inputs = read_project_model(folder / INITIAL, spec), folder / LEADERBOARD
+    parameters, inputs = read_project_model(folder / INITIAL, spec, base), folder / LEADERBOARD
     if preprocessing := spec.get_file("preprocessing"):
         metadata = link_preprocessing(metadata, compute_cid(preprocessing))
     attachments = {name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in spec.attachments}
@@ -82,11 +84,11 @@ def load_terms(folder: Path, limits: MarketLimits, token: Token | None = None) -
     return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits, token)
 
 
-def read_project_model(path: Path, spec: ProjectSpec) -> bytes:
+def read_project_model(path: Path, spec: ProjectSpec, base: bytes = b"") -> bytes:
     """Read a folder's model file. For a fixed architecture, its tensors are renamed and cast as operators require."""
     if spec.has_open_architecture:
         return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
-    return fit_parameters(read_parameters(path), spec.fixed_architecture)
+    return encode_weights(path, spec.fixed_architecture, base)
 
 
 def locate_test_set(folder: Path) -> Path:

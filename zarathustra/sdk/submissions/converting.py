@@ -5,14 +5,14 @@ import os
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
-from zarathustra.files.weights import encode_model
+from zarathustra.files.weights import encode_model, encode_weights
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
@@ -22,6 +22,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 
 if TYPE_CHECKING:  # the converters are imported lazily, because files of predictions need none
+    from zarathustra.converters.outputs import Wanted
     from zarathustra.sdk.evaluation.label_check import LabelCheck
 
 TARGET: Final = "target"  # the tensor that `project init` writes
@@ -88,6 +89,9 @@ async def _convert(
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
         _require_weights_only(model, content)
+        if architecture.weights:
+            base = await _fetch_base(reader, project_id) if architecture.fixed else b""
+            return await asyncio.to_thread(encode_weights, model, architecture, base), None
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
@@ -125,6 +129,11 @@ def _require_weights_only(model: Any, content: bytes) -> None:
     raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: `project pull` downloads a script that trains them")
 
 
+async def _fetch_base(reader: Reader, project_id: ProjectId) -> bytes:
+    spec = await fetch_spec(reader, project_id, "architecture")
+    return await fetch_referenced_file(reader, spec.get_file("architecture"))
+
+
 async def _fetch_artefacts(reader: Reader, project_id: ProjectId) -> Artefacts:
     """Download the files that describe a project's inputs and labels."""
     spec = await fetch_spec(reader, project_id)
@@ -147,8 +156,10 @@ def _import_for_project(
 
     rows: Any = None
     targets = None
-    outputs: Literal["logits", "values"] | None = None
-    if not artefacts.spec.has_python_evaluator:  # the inputs of a Python evaluator are unknown until it runs
+    outputs: Wanted = None
+    if artefacts.spec.has_python_evaluator:  # its inputs are unknown until it runs
+        outputs = "raw" if artefacts.spec.has_raw_outputs else "inferred"
+    else:
         evaluator = artefacts.spec.evaluator
         rows = decode_arrays(artefacts.data) if artefacts.data else evaluator.draw(architecture.inputs, SAMPLE_KEY)
         if len(evaluator.goals) == 1:

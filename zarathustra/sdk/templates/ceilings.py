@@ -6,6 +6,7 @@ from math import ceil, prod
 from typing import Any, Final
 
 from zarathustra.converters import describe_model, import_model
+from zarathustra.converters.outputs import Wanted
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Wei
 from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMATS, Input
@@ -91,18 +92,21 @@ def _encode(project: OpenArchitecture) -> bytes:
     )
 
 
-def import_for_generated_data(model: Any, architecture: bytes, formats: Collection[str] = ()) -> tuple[bytes, bytes]:
+def import_for_generated_data(
+    model: Any, architecture: bytes, formats: Collection[str] = (), *, wanted: Wanted = None
+) -> tuple[bytes, bytes]:
     """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
 
     `architecture` is the content of the owner's architecture file. If that file accepts any model (is "open"), it is
     returned unchanged. If it describes a fixed network, only its inputs and outputs are used. If it is empty, the
     inputs and outputs are taken from the model. `formats` are those that the network's operators have enabled.
+    `wanted` is the `outputs` of `import_model`.
 
     Raises Invalid if the model is unsupported or does not fit.
     """
     declared = parse_any_architecture(architecture) if architecture else None
     if isinstance(declared, OpenArchitecture):
-        return architecture, import_model(model, declared)
+        return architecture, import_model(model, declared, outputs=wanted)
     if fixed := declared:
         inputs = [replace(one, num_values=fixed.count_rows(one.id)) if one.is_integer else one for one in fixed.inputs]
         outputs = list(map(Output, fixed.outputs, fixed.output_shapes))
@@ -111,7 +115,8 @@ def import_for_generated_data(model: Any, architecture: bytes, formats: Collecti
         inputs, outputs = list(signature.inputs), [Output(*one) for one in signature.outputs.items()]
         if len(inputs) == len(outputs) == 1:  # the names in the example's evaluator
             inputs, outputs = [replace(inputs[0], id="x")], [replace(outputs[0], id="y")]
-    return import_own_model(model, describe_open_architecture(inputs, outputs, formats, most=MAX_GENERATED_WORK))
+    opened = describe_open_architecture(inputs, outputs, formats, most=MAX_GENERATED_WORK)
+    return import_own_model(model, opened, wanted=wanted)
 
 
 def import_own_model(
@@ -121,6 +126,7 @@ def import_own_model(
     rows: Any = None,
     preprocessing: Preprocessing | None = None,
     targets: Any = None,
+    wanted: Wanted = None,
 ) -> tuple[bytes, bytes]:
     """Convert the owner's model, and raise the architecture's limits so that contributors can submit larger ones.
 
@@ -128,7 +134,7 @@ def import_own_model(
     """
     project = parse_open_architecture(architecture)
     widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)
-    content = import_model(model, widest, rows=rows, preprocessing=preprocessing, targets=targets)
+    content = import_model(model, widest, rows=rows, preprocessing=preprocessing, targets=targets, outputs=wanted)
     work = project.compute_sample_work(read_graph(widest, content))
     raised = replace(
         project,

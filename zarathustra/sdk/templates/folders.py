@@ -18,7 +18,7 @@ from zarathustra.formats.architecture import EXACT, FLOAT32, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.measures import ONE, describe_evaluator
-from zarathustra.formats.metadata import link_preprocessing, parse_metadata
+from zarathustra.formats.metadata import declare_raw_outputs, link_preprocessing, parse_metadata
 from zarathustra.formats.metrics import Task
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture  # noqa: TID251
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
@@ -108,11 +108,13 @@ def _use_open_architecture(
 ) -> dict[str, bytes]:
     """Adapt the example project to accept any architecture, with the owner's model and a new training script."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
-    architecture, initial = import_for_generated_data(model, architecture, formats)
+    has_code = name == PYTHON_EVALUATOR
+    architecture, initial = import_for_generated_data(model, architecture, formats, wanted="raw" if has_code else None)
+    metadata = declare_raw_outputs(files[METADATA]) if has_code else files[METADATA]
     # Without CALLS, the cost estimate assumes the maximum number of model calls, each at the compute limit.
     evaluator = files[name].replace(b"\nSAMPLES = ", b"\nCALLS = 1\nSAMPLES = ")
     terms = fit_example_terms(files[TERMS], architecture, evaluator, block_seconds)
-    opened = {ARCHITECTURE: architecture, INITIAL: initial, name: evaluator, METADATA: files[METADATA], TERMS: terms}
+    opened = {ARCHITECTURE: architecture, INITIAL: initial, name: evaluator, METADATA: metadata, TERMS: terms}
     return opened | ({SCRIPT: script} if (script := write_owner_script(architecture, evaluator)) else {})
 
 

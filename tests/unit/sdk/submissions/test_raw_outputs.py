@@ -1,0 +1,50 @@
+"""Tests that the Python evaluator of an open architecture gets what a model returns."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from onnx import TensorProto, helper
+from sklearn.linear_model import LogisticRegression
+
+from zarathustra.formats.model_file import read_model
+from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.submissions.converting import _import_for_project
+from zarathustra.sdk.templates.folders import create_project
+
+ROWS = np.float32([[-1, 0.5], [2, 1], [0, 3], [1, -2]])
+EXPECTED = {"Sigmoid": 1 / (1 + np.exp(-ROWS)), "Softmax": np.exp(ROWS) / np.exp(ROWS).sum(axis=1, keepdims=True)}
+
+
+def create(folder, op):
+    x, y = ([helper.make_tensor_value_info(name, TensorProto.FLOAT, ["n", 2])] for name in "xy")
+    graph = helper.make_graph([helper.make_node(op, ["x"], ["y"])], op, x, y)
+    model = helper.make_model(graph, ir_version=8, opset_imports=[helper.make_opsetid("", 17)]).SerializeToString()
+    create_project(folder, has_code=True, model=model)
+    return load_artefacts(folder), model
+
+
+def predict(files, model):
+    architecture = files.spec.architecture
+    graph = build_graph(*read_model(architecture, _import_for_project(files, architecture, model), b""))
+    return next(iter(graph.compute({"x": ROWS}).values()))
+
+
+@pytest.mark.parametrize("op", EXPECTED)
+def test_baseline_and_entry_keep_their_last_layer_in_a_new_project(tmp_path, op):
+    files, model = create(tmp_path, op)
+    for one in (files.parameters, model):
+        np.testing.assert_allclose(predict(files, one), EXPECTED[op], atol=1e-6)
+
+
+def test_classifier_returns_its_probabilities(tmp_path):
+    model = LogisticRegression().fit(ROWS, [0, 1, 0, 1])
+    np.testing.assert_allclose(predict(create(tmp_path, "Softmax")[0], model), model.predict_proba(ROWS), atol=1e-5)
+
+
+def test_earlier_project_still_gets_logits_with_a_warning(tmp_path):
+    files, model = create(tmp_path, "Softmax")
+    with pytest.warns(UserWarning, match="final sigmoid or softmax is undone"):
+        logits = predict(replace(files, metadata=b'{"format": "metadata/1", "title": "Old"}'), model)
+    np.testing.assert_allclose(np.diff(logits), np.diff(ROWS), atol=1e-5)

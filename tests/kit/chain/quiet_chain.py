@@ -72,6 +72,7 @@ async def open_quiet_chain(folder: Path) -> AsyncIterator[QuietChain]:
         aiohttp.ClientSession() as session,
     ):
         await rpc.call("anvil_setBlockTimestampInterval", Settings.block_seconds)
+        rpc.keeps_all_logs = True  # anvil itself has no headers for the skipped blocks
         chain = QuietChain(anvil, rpc, session)
         routes = RpcHandler(chain, Settings(data_dir=folder, chain_id=anvil.chain_id)).build_routes()
         public = web.Application(middlewares=[chain.as_visitor], client_max_size=MAX_BODY_BYTES)

@@ -11,9 +11,11 @@ from typing import Any, Final
 
 import click
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
 from zarathustra.cli import INTERRUPTED
 from zarathustra.cli.context import FOLDER, F, echo_json
 from zarathustra.core.errors import Retry, ZarathustraError
+from zarathustra.core.formatting.dates import format_blocks
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
@@ -94,11 +96,11 @@ class Session:
             click.echo("interrupted     nothing was paid", err=True)
             return []
         try:
-            standings = asyncio.run(_fetch_submission_states(self.network, [ticket for _path, ticket in left]))
+            standings, block_seconds = asyncio.run(_fetch_submission_states(self.network, [one for _path, one in left]))
         except (ZarathustraError, TimeoutError):
-            standings = [None] * len(left)
+            standings, block_seconds = [None] * len(left), ETHEREUM_BLOCK_SECONDS
         for (path, ticket), standing in zip(left, standings, strict=True):
-            state = "cannot check whether the bond is paid" if standing is None else describe_standing(standing)
+            state = describe_standing(standing, block_seconds) if standing else "cannot check whether the bond is paid"
             click.echo(f"interrupted     project {ticket.project_id}: {state}; ticket {path}", err=True)
         click.echo(f"resume with     {GO_ON}", err=True)
         return [to_facts(path, ticket, standing) for (path, ticket), standing in zip(left, standings, strict=True)]
@@ -113,17 +115,21 @@ def is_interruption(error: ZarathustraError) -> bool:
     return is_paid or (isinstance(error, Retry) and error.reason is not Reason.STILL_RUNNING)
 
 
-async def _fetch_submission_states(network: Network, tickets: list[Ticket]) -> list[Standing | Position | None]:
+async def _fetch_submission_states(
+    network: Network, tickets: list[Ticket]
+) -> tuple[list[Standing | Position | None], float]:
+    """Return the state of each ticket's submission, and the chain's block time."""
     async with asyncio.timeout(EXPLAIN_SECONDS), open_reader(network) as reader:
-        return [
+        states: list[Standing | Position | None] = [
             await fetch_position(reader, [ticket])
             if await is_in_competition(reader, ticket.project_id)
             else await fetch_standing(reader, ticket)
             for ticket in tickets
         ]
+        return states, await fetch_block_seconds(reader.rpc)
 
 
-def describe_standing(standing: Standing | Position) -> str:
+def describe_standing(standing: Standing | Position, block_seconds: float = ETHEREUM_BLOCK_SECONDS) -> str:
     """Describe a submission's on-chain progress in one line."""
     if isinstance(standing, Position):
         return standing.status.rstrip(".")
@@ -136,7 +142,8 @@ def describe_standing(standing: Standing | Position) -> str:
         return f"submission {index} is revealed; the operators do the rest"
     if last is None:
         return f"submission {index} is committed; it is revealed when its turn comes"
-    return f"submission {index} is committed; reveal it by block {last} (now {standing.head}), or the bond is lost"
+    left = format_blocks(max(0, last - standing.head), block_seconds)
+    return f"submission {index} is committed; reveal it by block {last}, within {left}, or the bond is lost"
 
 
 def to_facts(path: Path, ticket: Ticket, standing: Standing | Position | None) -> dict[str, object]:

@@ -27,7 +27,8 @@ def encode_greeting(content: Mapping[str, object]) -> bytes:
 def write_answer(descriptor: int, body: bytes) -> None:
     # Send a short response in a single write, because each write wakes the parent.
     write_all(descriptor, ANSWER_HEADER.pack(len(body)) + body[:READ_BYTES])
-    write_all(descriptor, memoryview(body)[READ_BYTES:])
+    if len(body) > READ_BYTES:
+        write_all(descriptor, memoryview(body)[READ_BYTES:])
 
 
 def read_answer(descriptor: int) -> bytes:
@@ -43,13 +44,13 @@ def read_exactly(descriptor: int, length: int) -> bytes:
             if len(whole := file.read(length)) < length:
                 raise SystemExit(0)
             return whole
-    received = bytearray()
+    received = b""
     while len(received) < length:
         chunk = os.read(descriptor, length - len(received))
         if not chunk:
             raise SystemExit(0)
         received += chunk
-    return bytes(received)
+    return received
 
 
 def write_all(descriptor: int, data: bytes | memoryview) -> None:

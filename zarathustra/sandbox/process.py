@@ -8,8 +8,11 @@ import os
 import socket
 import sys
 from asyncio.subprocess import DEVNULL, Process
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from concurrent import futures
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from typing import Any, BinaryIO, cast
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -17,6 +20,8 @@ from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BY
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
 SEND_BYTES = 1 << 18
+NEVER_SECONDS = 86_400.0  # with any timeout, Python waits without changing the mode that the event loop needs
+INTERRUPT_SECONDS = 0.1
 START_SECONDS = 120.0  # importing torch takes 4 s with a warm disk cache, much longer without
 
 
@@ -28,6 +33,7 @@ class Link:
 
     def __init__(self, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter]) -> None:
         self._reader, self._writer = streams
+        self._blocking: tuple[socket.socket, BinaryIO] | None = None
 
     def __enter__(self) -> "Link":
         return self
@@ -35,11 +41,34 @@ class Link:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    @property
+    def is_closed(self) -> bool:
+        return self._writer.is_closing()
+
     def close(self) -> None:
         self._writer.close()
 
+    @contextmanager
+    def block(self) -> Iterator[socket.socket]:
+        """Make the methods block their thread instead of using the event loop, and yield the socket that they use."""
+        transport = cast(asyncio.Transport, self._writer.transport)
+        with transport.get_extra_info("socket").dup() as connection, connection.makefile("rb") as file:
+            connection.settimeout(NEVER_SECONDS)
+            transport.pause_reading()
+            self._blocking = connection, file
+            try:
+                yield connection
+            finally:
+                self._blocking = None
+                transport.resume_reading()
+
     async def send(self, parts: Sequence[bytes]) -> None:
+        if sum(map(len, parts)) <= SEND_BYTES:  # each write wakes the process
+            parts = [b"".join(parts)]
         for part in parts:
+            if self._blocking:
+                self._blocking[0].sendall(part)
+                continue
             for start in range(0, len(part), SEND_BYTES):  # the transport copies what does not fit into the socket
                 self._writer.write(memoryview(part)[start : start + SEND_BYTES])
                 await self._writer.drain()
@@ -53,10 +82,38 @@ class Link:
 
         The first message is the greeting, which reports whether sandboxing succeeded.
         """
-        (length,) = ANSWER_HEADER.unpack(await self._reader.readexactly(ANSWER_HEADER.size))
+        (length,) = ANSWER_HEADER.unpack(await self._read(ANSWER_HEADER.size))
         if length > max_bytes:
             raise OSError("the response of a sandboxed process is too long")
-        return await self._reader.readexactly(length)
+        return await self._read(length)
+
+    async def _read(self, length: int) -> bytes:
+        if not self._blocking:
+            return await self._reader.readexactly(length)
+        if len(received := self._blocking[1].read(length)) < length:
+            raise asyncio.IncompleteReadError(received, length)
+        return received
+
+
+async def run_in_thread(exchange: Callable[[], Coroutine[Any, Any, None]], links: Sequence[Link]) -> None:
+    """Run an exchange of many short messages with blocking I/O, which takes far less CPU time than the event loop.
+
+    The exchange may await nothing but `links`, on which no message may be under way. On cancellation, they are shut
+    down in their order until the thread has ended.
+    """
+    if any(link.is_closed for link in links):
+        await exchange()  # fails as it does without a thread
+        return
+    with ExitStack() as stack, futures.ThreadPoolExecutor(1) as executor:
+        connections = [stack.enter_context(link.block()) for link in links]
+        running = executor.submit(lambda: asyncio.run(exchange()))
+        try:
+            await asyncio.wrap_future(running)
+        finally:
+            for connection in connections:
+                if not running.done():
+                    connection.shutdown(socket.SHUT_RDWR)
+                    futures.wait([running], INTERRUPT_SECONDS)
 
 
 class SandboxedProcess:
@@ -65,7 +122,7 @@ class SandboxedProcess:
     def __init__(self, process: Process, connection: socket.socket, link: Link) -> None:
         self._process = process
         self._connection = connection
-        self._link = link
+        self.link = link
         self._awaits_response = False
 
     @property
@@ -83,8 +140,8 @@ class SandboxedProcess:
         Raises OSError or IncompleteReadError if the worker exits, and OSError if the response exceeds `max_bytes`.
         """
         self._awaits_response = True
-        await self._link.send(parts)
-        answer = await self._link.read_answer(max_bytes=max_bytes)
+        await self.link.send(parts)
+        answer = await self.link.read_answer(max_bytes=max_bytes)
         self._awaits_response = False
         return answer
 
@@ -103,12 +160,12 @@ class SandboxedProcess:
 
         Return the signal that killed it, or 0 for a normal exit.
         """
-        await self._link.send([WAIT])
-        return int.from_bytes(await self._link.read_answer(max_bytes=1), "little")
+        await self.link.send([WAIT])
+        return int.from_bytes(await self.link.read_answer(max_bytes=1), "little")
 
     async def end_child(self) -> None:
         """Tell this fork server to kill its oldest child, without waiting for the child to exit."""
-        await self._link.send([END])
+        await self.link.send([END])
 
     async def wait_for_signal(self) -> int:
         """Return the signal that killed the worker, or 0 for a normal exit.
@@ -122,7 +179,7 @@ class SandboxedProcess:
             return 0
 
     async def kill(self) -> None:
-        self._link.close()
+        self.link.close()
         if self._process.returncode is None:
             self._process.kill()
         await self._process.wait()

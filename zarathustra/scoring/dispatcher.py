@@ -100,6 +100,8 @@ class Dispatcher:
 
     def _handle_request(self, question: Question) -> bytes:
         match question, self._loaded:
+            case Call(message), _ if self._asked is not None:
+                return self._asked.answer(message)
             case EngineRequest(architecture), _:
                 return encode_engine(parse_any_architecture(architecture).engine)
             case ScoringJob() as job, _ if is_python(job.evaluator):
@@ -117,8 +119,6 @@ class Dispatcher:
                 return encode_run(model.score(rounds, skips_failed_rounds=self._skips_failed_rounds))
             case Join(measured), LoadedModel() as model:
                 return encode_run(model.join(measured))
-            case Call(message), _ if self._asked is not None:
-                return self._asked.answer(message)
         raise Invalid(Reason.CRASH, "no model is loaded")
 
     def _load(self, job: ScoringJob) -> LoadedModel | _PythonModel:

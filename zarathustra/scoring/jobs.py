@@ -104,7 +104,7 @@ def encode_worker_request(question: Question) -> tuple[bytes, ...]:
     """Encode a request to the worker as several byte strings, to avoid copying its files."""
     match question:
         case Call(message):
-            return PART_HEADER.pack(CALL, len(message)), message
+            return encode_call(message)
         case EngineRequest(architecture):
             return PART_HEADER.pack(ARCHITECTURE, len(architecture)), architecture
         case Join(measured):
@@ -114,6 +114,10 @@ def encode_worker_request(question: Question) -> tuple[bytes, ...]:
         case Load(job):
             return _encode_job(LOAD, job)
     return _encode_job(JOB, question)
+
+
+def encode_call(message: bytes) -> tuple[bytes, bytes]:
+    return PART_HEADER.pack(CALL, len(message)), message
 
 
 def _encode_job(kind: int, job: ScoringJob) -> tuple[bytes, ...]:

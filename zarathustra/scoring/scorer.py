@@ -19,12 +19,12 @@ from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.sandbox.process import SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
-    Call,
     EngineRequest,
     Join,
     Load,
     Question,
     ScoringJob,
+    encode_call,
     encode_run,
     encode_worker_request,
     max_response_bytes,
@@ -36,7 +36,7 @@ from zarathustra.scoring.jobs import (
     raise_if_error_response,
 )
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
-from zarathustra.scoring.owner_code.runner import ENVIRONMENT, SOLVER_MODULE, OwnerCode
+from zarathustra.scoring.owner_code.runner import ENDED, ENVIRONMENT, SOLVER_MODULE, OwnerCode
 from zarathustra.scoring.worker_environment import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
 
 T = TypeVar("T")
@@ -47,6 +47,7 @@ PINNED_WORKER: Program = ("zarathustra.legacy.torch_engine.worker", PINS)  # for
 CUDA_WORKER: Program = ("zarathustra.legacy.torch_engine.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
 LARGE_TIMES = 4  # ratio of the work budgets of `exact-large` and `exact`
+MANY_CALLS = 16  # per round of a Python evaluator; from here on, a thread for them saves more time than it takes
 MAX_KNOWN_ARCHITECTURES = 64  # size of the cache that maps architectures to engines
 FALLBACK_ENGINE = ENGINE_SPECS[EXACT]  # for an invalid architecture: its worker reports the error
 
@@ -114,7 +115,7 @@ class Worker:
             self.loaded = None
         try:
             return await process.ask(encode_worker_request(question), max_bytes=max_bytes)
-        except (OSError, asyncio.IncompleteReadError) as error:
+        except ENDED as error:
             raise WorkerDied(await process.wait_for_signal()) from error
 
 
@@ -314,12 +315,20 @@ class Scorer:
 
         Raises WorkerDied if the worker exits, Invalid if the evaluator fails, and Retry if this machine cannot finish.
         """
+        process, _ = await worker.start()
 
         async def call_model(message: bytes) -> bytes:
-            return await worker.ask(Call(message), max_bytes=MAX_MESSAGE_BYTES)
+            try:
+                return await process.ask(encode_call(message), max_bytes=MAX_MESSAGE_BYTES)
+            except ENDED as error:
+                raise WorkerDied(0) from error
 
-        code = self._get_evaluator_runner(declared)
-        return await code.score(job, declared, call_model, is_bit_exact=worker is self._worker, rounds=rounds)
+        code, is_bit_exact = self._get_evaluator_runner(declared), worker is self._worker
+        link = process.link if declared.calls >= MANY_CALLS else None
+        try:
+            return await code.score(job, declared, call_model, is_bit_exact=is_bit_exact, rounds=rounds, worker=link)
+        except WorkerDied as death:  # the thread that forwards the calls cannot wait for the signal
+            raise WorkerDied(await process.wait_for_signal()) from death
 
     def _get_evaluator_runner(self, declared: PythonEvaluator) -> OwnerCode:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""

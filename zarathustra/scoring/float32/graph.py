@@ -35,6 +35,7 @@ class Graph:
     def __init__(self, architecture: Architecture, tensors: Tensors, kernels: Kernels | None = None) -> None:
         self._architecture = architecture
         self._kernels = kernels or load_kernels()
+        self._batch_size = choose_batch_size(architecture)
         self._head: list[Run] = []  # a final Linear over positions, in chunks of its outputs
         nodes, outputs, last = architecture.nodes, architecture.outputs, architecture.nodes[-1]
         if architecture.has_lazy_logits:
@@ -49,14 +50,19 @@ class Graph:
 
     def run(self, samples: Samples) -> dict[str, Columns]:
         """Compute each output for all samples, flattened to samples × columns. Raises Invalid(NOT_FINITE)."""
+        if len(samples[self._architecture.inputs[0].id]) <= self._batch_size:  # a simulator makes many small calls
+            return self._compute_columns(samples)
         batches = [outputs for _, outputs in self.iter_batches(samples)]
         return {name: np.concatenate([batch[name] for batch in batches]) for name in self._architecture.outputs}
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, Columns]]]:
         """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""
-        for batch, inputs in self._split_batches(samples, choose_batch_size(self._architecture)):
-            outputs = self.compute(inputs).items()
-            yield batch, {name: _require_finite(x).astype(np.float64, "C").reshape(len(x), -1) for name, x in outputs}
+        for batch, inputs in self._split_batches(samples, self._batch_size):
+            yield batch, self._compute_columns(inputs)
+
+    def _compute_columns(self, samples: Samples) -> dict[str, Columns]:
+        outputs = self.compute(samples).items()
+        return {name: _require_finite(x).astype(np.float64, "C").reshape(len(x), -1) for name, x in outputs}
 
     def compute(self, samples: Samples) -> dict[str, Array]:
         """Return the outputs of one batch in their own shapes. They may hold NaN or infinity."""
@@ -144,6 +150,6 @@ def _slice_vocabulary_chunk(start: int, logits: Array) -> Array:
 
 
 def _require_finite(values: NDArray[Any]) -> NDArray[Any]:
-    if not np.isfinite(values).all():
+    if np.count_nonzero(np.isfinite(values)) < values.size:  # faster than `all` on small arrays
         raise Invalid(Reason.NOT_FINITE, "output holds NaN or infinity")
     return values

@@ -75,7 +75,8 @@ class Plan:
             program = self._get_program(count)
             for name, target in zip(self._inputs, program.inputs, strict=True):
                 self._write_input(samples[name], target[:count], is_integer=name in self._integers)
-                target[count:] = 0  # leftovers would be invalid indices
+                if count < len(target):
+                    target[count:] = 0  # leftovers would be invalid indices
             for call in program.calls:
                 call()
             return {name: x[:count].copy("K") for name, x in zip(self._outputs, program.outputs, strict=True)}
@@ -87,6 +88,8 @@ class Plan:
 
     def _get_program(self, samples: int) -> Program:
         """Return a program for at least this many samples. A batch is padded if that is faster than binding one."""
+        if samples in self._programs:
+            return self._programs[samples]
         if fitting := [size for size in self._programs if 0 <= size - samples <= self._max_padding]:
             return self._programs[min(fitting)]
         if len(self._programs) == BATCH_SIZES:

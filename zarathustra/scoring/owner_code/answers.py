@@ -12,7 +12,7 @@ from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.module_state import BatchType
 from zarathustra.scoring.metrics import Outputs
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
-from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, Kind
+from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, OUTPUT_PREFIX
 
 MAX_INTEGER = 2.0**62
 
@@ -47,7 +47,7 @@ class ModelCallHandler:
             raise Invalid(Reason.TOO_EXPENSIVE, "the output is too large for one call")
         outputs = self._compute(samples, is_noisy).values() if count else [np.empty(0)] * len(self._returns)
         shaped = [_restore(output, count, returned) for output, returned in zip(outputs, self._returns, strict=True)]
-        return encode_arrays(bytes([Kind.OUTPUT]), shaped)
+        return encode_arrays(OUTPUT_PREFIX, shaped)
 
     def _read_samples(self, arrays: list[Array]) -> Samples:
         """Validate the arrays and key them by the architecture's input ids, in order. Raises Invalid(BAD_SHAPE)."""

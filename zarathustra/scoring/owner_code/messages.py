@@ -40,6 +40,9 @@ class Kind(IntEnum):
     FAILURE = 4
 
 
+CALL_PREFIX, OUTPUT_PREFIX = bytes([Kind.CALL]), bytes([Kind.OUTPUT])
+
+
 @dataclass(frozen=True)
 class Deal:
     """Selects the data rows for one round of an evaluation.

@@ -40,7 +40,6 @@ class ModelRefusedError(BaseException):
 
 def serve(descriptor: int) -> None:
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
-    rehearse()
     job = parse_round_job(read_answer(descriptor))
     try:
         official = measure(_execute(job, partial(call_model, descriptor, job, False)), job)
@@ -52,7 +51,7 @@ def serve(descriptor: int) -> None:
 
 
 def rehearse() -> None:
-    """Warm up by running a tiny evaluator, so that the memory pages the real job needs are already faulted in."""
+    """Warm up by running a tiny evaluator, so that no child has to initialize what every job needs."""
     source = b"def evaluate(model, rng): return rng.random() + model(rng.standard_normal(3)).sum()"
     run(RoundJob(bytes(16), samples=1, loss_range=None, source=source), np.exp)
 

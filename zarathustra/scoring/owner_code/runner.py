@@ -5,6 +5,7 @@ import platform
 import signal
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
+from functools import partial
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
@@ -15,11 +16,13 @@ from zarathustra.formats.evaluators.evaluator import DEALING
 from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
-from zarathustra.sandbox.process import Link, SandboxedProcess, start_sandboxed
+from zarathustra.sandbox.process import Link, SandboxedProcess, run_in_thread, start_sandboxed
 from zarathustra.scoring.jobs import ScoringJob, encode_error_response
 from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
 from zarathustra.scoring.owner_code.messages import (
+    CALL_PREFIX,
     MAX_MESSAGE_BYTES,
+    OUTPUT_PREFIX,
     Deal,
     Kind,
     RoundJob,
@@ -102,6 +105,7 @@ class OwnerCode:
         *,
         is_bit_exact: bool = False,
         rounds: range | None = None,
+        worker: Link | None = None,
     ) -> ModelRun:
         """Score a model by running the owner's Python evaluator for each of `rounds` (default: all).
 
@@ -114,7 +118,7 @@ class OwnerCode:
         for number in rounds or range(scoring.rounds):
             job = build_round_job(scoring, declared, number, is_bit_exact=is_bit_exact)
             try:
-                official, noisy = await self.run_round(job, call_model)
+                official, noisy = await self.run_round(job, call_model, worker=worker)
             except Invalid as error:
                 if not scoring.skips_failed_rounds or error.reason in UNSKIPPABLE_REASONS:
                     raise
@@ -135,10 +139,13 @@ class OwnerCode:
             largest_difference=round(declared.difference_range * NANO),
         )
 
-    async def run_round(self, job: RoundJob, call_model: CallModel) -> tuple[Round, Micro]:
+    async def run_round(
+        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None
+    ) -> tuple[Round, Micro]:
         """Run one round of the evaluator in a new child.
 
-        Unless the engine is exact, the child repeats it with noise.
+        Unless the engine is exact, the child repeats it with noise. If `call_model` awaits nothing but the link
+        `worker`, pass that to have a thread forward the calls.
 
         Raises Invalid with the reason if the round fails; its `detail` gives the line in the owner's code. Raises Retry
         with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `call_model` propagate.
@@ -152,7 +159,8 @@ class OwnerCode:
                 with self._next or await zygote.fork() as link:
                     await conversation.begin(link)
                     self._next = await zygote.fork()
-                    await conversation.hold(link)
+                    hold = partial(conversation.hold, link)
+                    await (hold() if worker is None else run_in_thread(hold, [link, worker]))
                 signal_number = await conversation.end_child(zygote)
             has_ended = True
         except TimeoutError as error:
@@ -171,20 +179,24 @@ class Conversation:
     def __init__(self, job: RoundJob, call_model: CallModel) -> None:
         self._job = job
         self._call_model = call_model
+        self._is_sandboxed = False
         self._calls = 0
         self._refusal: Reason | None = None  # a model error overrides whatever the owner's code reports
         self._last = b""
 
     async def begin(self, link: Link) -> None:
-        """Check that the child is sandboxed, then send it the job."""
+        """Check that the child is sandboxed."""
         with suppress(*ENDED):
             _validate_greeting(await link.read_answer(max_bytes=MAX_GREETING_BYTES))
-            await link.answer(*encode_round_job(self._job))
+            self._is_sandboxed = True
 
     async def hold(self, link: Link) -> None:
-        """Serve the child's model calls until it sends its result or exits."""
+        """Send the child its job, and serve its model calls until it sends its result or exits."""
+        if not self._is_sandboxed:
+            return
         with suppress(*ENDED):
-            while (message := await link.read_answer(max_bytes=MAX_MESSAGE_BYTES))[:1] == bytes([Kind.CALL]):
+            await link.answer(*encode_round_job(self._job))
+            while (message := await link.read_answer(max_bytes=MAX_MESSAGE_BYTES))[:1] == CALL_PREFIX:
                 await link.answer(await self._forward_model_call(message))
             self._last = message
 
@@ -205,7 +217,7 @@ class Conversation:
             self._refusal = Reason.TOO_EXPENSIVE
         if self._refusal is None:
             answer = await self._call_model(call)
-            if answer[:1] == bytes([Kind.OUTPUT]):
+            if answer[:1] == OUTPUT_PREFIX:
                 return answer
             is_noisy = call[1:2] == b"\1"
             self._refusal = Reason.UNSTABLE if is_noisy else _find_reason(answer[1:], MODEL_REASONS)

@@ -155,7 +155,8 @@ async def test_requests_grow_with_neither_blocks_nor_finished_projects(market: T
 
 async def test_new_gateway_finds_all_files_without_reading_the_blocks_between_projects(market: TestMarket) -> None:
     await finish_project(market)
-    complete, nodes = await start_gateway(market, MemoryBlocks()), [AgedRpc(market.rpc, head) for head in (YOUNG, OLD)]
+    complete = await start_gateway(market, MemoryBlocks())
+    nodes = [AgedRpc(market.rpc, head, block_seconds=1) for head in (YOUNG, OLD)]
     for rpc in nodes:
         assert (await start_gateway(replace(market, rpc=rpc), MemoryBlocks())).projects == complete.projects
     assert nodes[0].calls == nodes[1].calls

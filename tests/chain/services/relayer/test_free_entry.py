@@ -102,9 +102,14 @@ async def test_entrant_who_never_returns_wins_after_a_false_claim_falls(contest)
         assert {(row.account, row.place) for row in rows[3:]} == {(silent.address, 4), (liar.contributor, 4)}
         assert (rows[0].name, rows[0].code.url) == ("Ada L.", "https://example.org/ada")
 
+        database = running.relayer.context.database
+        for days in (89, 91):  # competitions that ended so long ago; here, a block counts as a second
+            insert = "INSERT INTO competitions (project, over_at_block, is_closed) VALUES (?, ?, 1)"
+            database.write(insert, days, -days * 86_400)
+            database.write_file(days, "predictions", b"old")
         await mine(rpc, REORG_BLOCKS)
         await running.work()
-        database = running.relayer.context.database
+        assert database.read_value("SELECT max(project) FROM files") == 89
         assert not database.read("SELECT name FROM files WHERE name GLOB 'models/*'")
         board = await client.fetch_board(project_id)
         split = build_public_split(BOARD_ARTEFACTS.spec, await client.fetch_labels(project_id), board.split_rows)

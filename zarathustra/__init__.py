@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from zarathustra.relaying.history import ListedEntry
     from zarathustra.scoring.model import build_module, save_parameters
     from zarathustra.sdk.api.account import Zarathustra, connect, join
-    from zarathustra.sdk.api.authoring import check_project, create_competition
+    from zarathustra.sdk.api.authoring import check_project, create_competition, create_continuous
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
     from zarathustra.sdk.competitions.creating.drafts import Draft, Estimate
@@ -39,17 +39,20 @@ if TYPE_CHECKING:
     from zarathustra.sdk.competitions.host.grades import Grade
     from zarathustra.sdk.competitions.host.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
+    from zarathustra.sdk.continuous.drafts import ContinuousDraft
     from zarathustra.sdk.evaluation.dry_runs import Trial
     from zarathustra.sdk.inference.loading import load_predictor
     from zarathustra.sdk.inference.predictor import Predictions, Predictor
     from zarathustra.sdk.projects.updates import Update
     from zarathustra.sdk.publishing.check_report import CheckReport
     from zarathustra.sdk.submissions.progress import Progress
+    from zarathustra.sdk.training.module_folder import generate_data, load_champion, load_module
     from zarathustra.sdk.training.open_folder import OpenFolder
 
 __all__ = [
     "CheckReport",
     "Competition",
+    "ContinuousDraft",
     "Draft",
     "EntryList",
     "Estimate",
@@ -80,12 +83,16 @@ __all__ = [
     "check_project",
     "connect",
     "create_competition",
+    "create_continuous",
     "encode_data_set",
     "encode_model",
     "format_ether",
     "from_adapted",
     "from_torch",
+    "generate_data",
     "join",
+    "load_champion",
+    "load_module",
     "load_predictor",
     "save_parameters",
     "to_torch",
@@ -94,6 +101,7 @@ __all__ = [
 _MODULES: Final = {
     "CheckReport": "zarathustra.sdk.publishing.check_report",
     "Competition": "zarathustra.core.competition",
+    "ContinuousDraft": "zarathustra.sdk.continuous.drafts",
     "Draft": "zarathustra.sdk.competitions.creating.drafts",
     "EntryList": "zarathustra.sdk.competitions.entrant.entry_lists",
     "Estimate": "zarathustra.sdk.competitions.creating.drafts",
@@ -124,12 +132,16 @@ _MODULES: Final = {
     "check_project": "zarathustra.sdk.api.authoring",
     "connect": "zarathustra.sdk.api.account",
     "create_competition": "zarathustra.sdk.api.authoring",
+    "create_continuous": "zarathustra.sdk.api.authoring",
     "encode_data_set": "zarathustra.files.arrays",
     "encode_model": "zarathustra.files.weights",
     "format_ether": "zarathustra.core.formatting.amounts",
     "from_adapted": "zarathustra.legacy.torch_converter.convert",
     "from_torch": "zarathustra.legacy.torch_converter.convert",
+    "generate_data": "zarathustra.sdk.training.module_folder",
     "join": "zarathustra.sdk.api.account",
+    "load_champion": "zarathustra.sdk.training.module_folder",
+    "load_module": "zarathustra.sdk.training.module_folder",
     "load_predictor": "zarathustra.sdk.inference.loading",
     "save_parameters": "zarathustra.scoring.model",
     "to_torch": "zarathustra.legacy.torch_converter.convert",

@@ -24,9 +24,10 @@ Import these names from `zarathustra`. The [tutorial](../tutorial.md#the-same-in
 
 TOPICS: Final = {
     "Accounts, projects and submissions": "connect Zarathustra ProjectHandle Update SubmissionHandle",
-    "Creating a project": "create_competition Draft Estimate check_project CheckReport encode_data_set",
+    "Creating a project": "create_continuous ContinuousDraft "
+    "create_competition Draft Estimate check_project CheckReport encode_data_set",
     "Classes": "join Invitation Grade",
-    "Training": "OpenFolder encode_model Trial Measure",
+    "Training": "load_module load_champion generate_data OpenFolder encode_model Trial Measure",
     "PyTorch models with a fixed architecture": ("from_torch from_adapted to_torch build_module save_parameters"),
     "Results": "Competition Phase Position Stage Leaderboards EntryList ListedEntry Progress Step Outcome format_ether",
     "Predicting": "load_predictor Predictor Predictions",

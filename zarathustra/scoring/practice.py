@@ -1,109 +1,136 @@
-"""Gradient estimation for training against a non-differentiable Python evaluator. Only contributors use this.
+"""Training against a Python evaluator, which has no gradient. Only contributors use this.
 
-The owner's code runs in the same sandbox as on an operator. It computes the losses once for the model's outputs, and
-again for randomly perturbed outputs. The finite differences estimate the gradient of the outputs, which PyTorch
-backpropagates.
+The owner's code runs in the same sandbox as on an operator. It scores the model twice on the same test data, with
+opposite random perturbations, and the difference estimates the gradient. If the evaluator has a loss for each row, the
+outputs are perturbed, which tries a different direction in each row. Otherwise the weights are, as in an evolution
+strategy. The model answers every call, so a simulator's feedback is part of the estimate.
 """
 
-import asyncio
 import secrets
-from collections.abc import Sequence
+from collections.abc import Mapping
+from itertools import count
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import torch
-from numpy.typing import NDArray
 from torch import Tensor
+from torch.func import functional_call
 
-from zarathustra.core.promotion import MIN_ROUNDS
-from zarathustra.formats.python_evaluator import parse_python_evaluator
-from zarathustra.scoring.metrics import MICRO, NANO
-from zarathustra.scoring.model import GraphModule
-from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
-from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
-from zarathustra.scoring.owner_code.runner import OwnerCode
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.score_scale import find_score_scale
+from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.scoring.owner_code.local import LocalEvaluator
 
-PAIRS = 4  # perturbation pairs per loss; more give a better gradient but take longer
-STEP = 0.01  # perturbation size, relative to the outputs' standard deviation
+OUTPUT_NOISE: Final = 0.3  # relative to the outputs' size; enough to change decisions under a loss of 0 or 1
+WEIGHT_NOISE: Final = 0.05
+MEASURED_ROUNDS: Final = 4
 
-Array = NDArray[np.float64]
+
+class Call(NamedTuple):
+    """One call to the model, and the random directions in which its outputs were then perturbed."""
+
+    inputs: list[Tensor]
+    outputs: list[Tensor]
+    directions: list[Tensor]
 
 
 class OwnerJudge:
-    """Turns a project owner's Python evaluator into a training loss for a PyTorch module.
+    """Turns a project owner's Python evaluator into a training loss for a module from `load_module` or `to_torch`.
 
-    Its methods raise Invalid if the evaluator fails, and Retry if this machine cannot finish running it.
+    With `is_trusted`, the owner's code runs in this process. The methods raise Invalid if the evaluator fails, and
+    Retry if this machine cannot run it.
     """
 
-    def __init__(self, module: GraphModule, evaluator: bytes, data: bytes = b"") -> None:
+    def __init__(self, module: Any, evaluator: bytes, data: bytes = b"", *, is_trusted: bool = False) -> None:
         self._module = module
-        self._declared = parse_python_evaluator(evaluator, module.architecture.engine)
-        self._source = evaluator
-        self._data = data
-        self._loop = asyncio.new_event_loop()
-        self._code = OwnerCode()
+        self._evaluator = LocalEvaluator(module.architecture, evaluator, data, is_trusted=is_trusted)
+        self._scale = find_score_scale(evaluator)
+        self._keys = [secrets.token_bytes(16) for _ in range(MEASURED_ROUNDS)]
+        self._sizes: list[Tensor] | None = None  # of each output's elements; empty if rows have no losses of their own
+        self._noise = 1.0
+
+    def measure(self) -> float:
+        """Return the mean loss, always on the same test data, so that two results can be compared."""
+        return float(np.mean([self._run(key)[0].mean() for key in self._keys]))
+
+    def describe(self, loss: float) -> str:
+        """Format a loss as the owner's metric."""
+        return f"{scale.name} {scale.best + loss / scale.scale:.6g}" if (scale := self._scale) else f"loss {loss:.6g}"
 
     def compute_loss(self) -> Tensor:
         """Return the mean loss on fresh samples. Its gradient is a noisy finite-difference estimate."""
-        return self._loop.run_until_complete(self._compute_loss())
-
-    async def _compute_loss(self) -> Tensor:
-        key, outputs = secrets.token_bytes(16), list[Tensor]()
-        losses = await self._run_evaluator(key, outputs, ())
+        key = secrets.token_bytes(16)
         if not torch.is_grad_enabled():
-            return torch.tensor(losses.mean())
-        aim = torch.zeros(())
-        for _ in range(PAIRS):
-            signs = [np.where(np.random.default_rng().random(one.shape) < 0.5, -1.0, 1.0) for one in outputs]
-            steps = [STEP * (float(one.detach().std()) + STEP) * sign for one, sign in zip(outputs, signs, strict=True)]
-            higher = await self._run_evaluator(key, outputs, steps)
-            lower = await self._run_evaluator(key, outputs, [-step for step in steps])
-            for output, step in zip(outputs, steps, strict=True):
-                slope = _broadcast_losses((higher - lower) / 2, output) / step / PAIRS / losses.size
-                aim = aim + (output * torch.from_numpy(slope).to(output)).sum()
-        return aim - aim.detach() + float(losses.mean())
+            return torch.tensor(self._run(key)[0].mean())
+        if self._sizes is None:
+            self._sizes = self._measure_outputs(*self._run(key))
+        for attempt in count():
+            try:
+                loss, surrogate = self._perturb_outputs(key) if self._sizes else self._perturb_weights(key)
+                break
+            except Invalid:
+                if attempt > 3:
+                    raise
+                # Noise can make an output impossible, such as a negative variance. Perturbed weights cannot.
+                self._noise, self._sizes = self._noise / (1 if self._sizes else 2), []
+        return surrogate - surrogate.detach() + loss
 
-    async def _run_evaluator(self, key: bytes, outputs: list[Tensor], steps: Sequence[Array]) -> Array:
-        """Run the evaluator and return per-sample losses, or one total.
+    def _perturb_outputs(self, key: bytes) -> tuple[float, Tensor]:
+        """Return the loss, and a number whose gradient estimates the loss's."""
+        sizes = self._sizes or []
+        (higher, first), (lower, second) = (self._run(key, noise=sign * OUTPUT_NOISE) for sign in (1, -1))
+        calls = [*first, *second]
+        if any(len(call.outputs[0]) != len(higher) for call in calls):
+            self._sizes = []
+            return self._perturb_weights(key)
+        slopes = torch.tensor(higher - lower).float().repeat(len(calls)) / (4 * OUTPUT_NOISE * len(higher))
+        outputs = self._call(*map(torch.cat, zip(*(call.inputs for call in calls), strict=True)))
+        directions = map(torch.cat, zip(*(call.directions for call in calls), strict=True))
+        surrogate = torch.zeros(())
+        for output, direction, size in zip(outputs, directions, sizes, strict=True):
+            surrogate = surrogate + slopes @ (output * direction / size).reshape(len(slopes), -1).sum(1)
+        self._sizes = self._measure_outputs(higher, first) or sizes
+        return float(higher.mean() + lower.mean()) / 2, surrogate
 
-        Without `steps`, the model runs and its outputs are recorded in `outputs`. With `steps`, the recorded outputs
-        are replayed with these perturbations.
-        """
-        calls = iter(range(len(steps)))
-
-        async def answer(call: bytes) -> bytes:
-            if steps:
-                place = next(calls)
-                found = outputs[place].detach().numpy() + steps[place]
-            else:
-                outputs.append(self._run_model(call))
-                found = outputs[-1].detach().numpy()
-            return encode_arrays(bytes([Kind.OUTPUT]), [found.astype(np.float64)])
-
-        job = RoundJob(
-            key=key,
-            samples=self._declared.samples,
-            loss_range=self._declared.loss_range,
-            source=self._source,
-            data=self._data if self._declared.has_data else b"",
-            deal=Deal(key, 0, MIN_ROUNDS),
+    def _perturb_weights(self, key: bytes) -> tuple[float, Tensor]:
+        weights = {name: one for name, one in self._module.named_parameters() if one.requires_grad}
+        directions, step = {name: torch.randn_like(one) for name, one in weights.items()}, WEIGHT_NOISE * self._noise
+        higher, lower = (
+            self._run(key, weights={name: one + shift * directions[name] for name, one in weights.items()})[0].mean()
+            for shift in (step, -step)
         )
-        scored, _ = await self._code.run_round(job, answer)
-        if scored.losses is None:
-            return np.array([-scored.score / MICRO])
-        return scored.losses / NANO
+        along = torch.stack([(one * directions[name].conj()).real.sum() for name, one in weights.items()]).sum()
+        return float(higher + lower) / 2, along * float(higher - lower) / (2 * step)
 
-    def _run_model(self, call: bytes) -> Tensor:
-        inputs = [torch.from_numpy(array.copy()) for array in parse_arrays(call, 2)]
-        output: Tensor | tuple[Tensor, ...] = self._module(
-            *(one if one.dtype == torch.int64 else one.float() for one in inputs)
-        )
-        if isinstance(output, tuple):
-            raise NotImplementedError("write a loss of your own: this model has several outputs")
-        return output
+    def _run(
+        self, key: bytes, *, noise: float = 0.0, weights: Mapping[str, Tensor] | None = None
+    ) -> tuple[Array, list[Call]]:
+        """Run one round. Return its losses, and its calls to the model."""
+        calls, generator = [], torch.Generator().manual_seed(int.from_bytes(key[:7]))
 
+        @torch.no_grad()
+        def model(*arrays: Array) -> list[Array]:
+            inputs = list(map(torch.tensor, arrays))
+            outputs = self._call(*inputs, weights=weights)
+            directions = [torch.randn(one.shape, generator=generator) for one in outputs if noise]
+            calls.append(Call(inputs, outputs, directions))
+            if noise and self._sizes:
+                parts = zip(outputs, directions, self._sizes, strict=True)
+                outputs = [output + noise * size * direction for output, direction, size in parts]
+            return [one.numpy() for one in outputs]
 
-def _broadcast_losses(losses: Array, output: Tensor) -> Array:
-    """Shape the losses to broadcast against `output`. If there is not one per row, use their sum for every row."""
-    if losses.size == len(output):
-        return losses.reshape(-1, *[1] * (output.dim() - 1))
-    return np.full([1] * output.dim(), losses.sum())
+        return self._evaluator.compute_losses(key, model), calls
+
+    def _call(self, *inputs: Tensor, weights: Mapping[str, Tensor] | None = None) -> list[Tensor]:
+        outputs = functional_call(self._module, dict(weights), inputs) if weights else self._module(*inputs)
+        return list(outputs) if isinstance(outputs, tuple) else [outputs]
+
+    @staticmethod
+    def _measure_outputs(losses: Array, calls: list[Call]) -> list[Tensor]:
+        """Return the typical size of each output's elements, or nothing unless each row has a loss of its own."""
+        outputs = list(map(torch.cat, zip(*(call.outputs for call in calls), strict=True)))
+        has_row_losses = np.ptp(losses) > 0 and all(len(call.outputs[0]) == len(losses) for call in calls)
+        if not has_row_losses or not all(one.is_floating_point() for one in outputs):
+            return []
+        sizes = [one.square().mean(0).sqrt() for one in outputs]
+        return [torch.where(size > 0, size, 0.1) for size in sizes]

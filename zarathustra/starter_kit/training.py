@@ -13,6 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.starter_kit.code_training import TRUST_SETTING, list_code_steps
 from zarathustra.starter_kit.scripts import (
     MODEL,
     NOTEBOOK,
@@ -37,18 +38,6 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.model import build_module, load_tensors, save_parameters
-"""
-
-CODE_IMPORTS: Final = """
-import time
-from pathlib import Path
-
-import torch
-
-from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.parameters import parse_parameters
-from zarathustra.scoring.model import build_module, load_tensors, save_parameters
-from zarathustra.scoring.practice import OwnerJudge
 """
 
 HOLDOUT_IMPORTS: Final = """
@@ -111,15 +100,6 @@ def compute_loss():
     inputs, targets = draw()
     outputs = module(*inputs)
 {losses}
-'''
-
-ASKING: Final = '''
-judge = OwnerJudge(module, read("evaluator.py"), read("data.safetensors"))
-
-
-def compute_loss():
-    """Run the owner's evaluator in a sandbox. A loss that you write yourself will train faster."""
-    return judge.compute_loss()
 '''
 
 TRAINING: Final = """
@@ -226,6 +206,8 @@ def choose_settings(spec: ProjectSpec) -> str:
         is_text = any(one.is_integer for one in parsed.inputs)
         is_warm = bool(parsed.base_tensors) or is_text or not is_small
         settings += HOLDOUT_SETTINGS.format(batch_size=16 if is_text else 128, is_warm=is_warm).rstrip()
+    if spec.has_python_evaluator:
+        settings += TRUST_SETTING
     return settings + (f"\n{ONE_CORE}".rstrip() if is_small else "")
 
 
@@ -233,18 +215,16 @@ def list_steps(spec: ProjectSpec, champion: str) -> Sequence[Step]:
     if spec.is_competition:
         return _build_holdout_steps(spec.fixed_architecture, spec.evaluator.goals[0], champion)
     if spec.has_python_evaluator:
-        imports, judging = CODE_IMPORTS, Step("The owner's code computes the loss: see evaluator.py.", ASKING)
-    else:
-        losses = write_losses(spec.fixed_architecture, spec.evaluator.goals)
-        code = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
-        imports, judging = DECLARED_IMPORTS, Step("Train on the same kind of samples as you are scored on.", code)
+        return list_code_steps(spec.get_file("evaluator"))
+    losses = write_losses(spec.fixed_architecture, spec.evaluator.goals)
+    drawing = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
     return (
-        build_import_step("torch", "evaluation", imports),
+        build_import_step("torch", "evaluation", DECLARED_IMPORTS),
         Step(
             "Start from the champion. Delete the last line to start from random weights.",
             LOADING.format(champion=champion),
         ),
-        judging,
+        Step("Train on the same kind of samples as you are scored on.", drawing),
         Step("Train, and write the file to submit.", TRAINING.format(model=MODEL)),
     )
 

@@ -22,10 +22,11 @@ from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts, load_terms
 from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.training.starter_kit import pull_project
 
 # The input of each training script: the architecture file, or the whole project folder.
 EXAMPLES = {
-    **dict.fromkeys(("tabular", "transformer", "heating"), ARCHITECTURE),
+    **dict.fromkeys(("tabular", "heating"), ARCHITECTURE),
     **dict.fromkeys(("adapter", "digits", "language"), "."),
 }
 PLAY_SECONDS = 900.0
@@ -42,6 +43,19 @@ async def test_fine_tuned_language_model_becomes_champion(tmp_path: Path) -> Non
     await assert_become_champions({"smollm2": "."}, tmp_path)
 
 
+@pytest.mark.slow
+async def test_pulled_script_wins_the_examples_that_are_made_from_a_module(tmp_path: Path) -> None:
+    async with run_devnet(tmp_path, Progress(Console())) as devnet:
+        for name in ("burgers", "decoder", "pendulum"):
+            folder, pulled = tmp_path / name, tmp_path / f"pulled-{name}"
+            await run_script(ROOT / "examples" / name / "create.py", folder)
+            async with asyncio.timeout(PLAY_SECONDS), open_account(devnet) as contributor:
+                project_id, terms = await publish(devnet, folder)
+                await pull_project(contributor.reader, project_id, pulled)
+                await run_script(pulled / "train.py")
+                assert await enter(devnet, project_id, terms, pulled / "model.safetensors") is Outcome.IMPROVED, name
+
+
 async def assert_become_champions(examples: dict[str, str], tmp_path: Path) -> None:
     async with run_devnet(tmp_path, Progress(Console())) as devnet:
         for name, source in examples.items():
@@ -54,12 +68,22 @@ async def assert_become_champions(examples: dict[str, str], tmp_path: Path) -> N
 
 
 async def play(devnet: Devnet, folder: Path, source: Path, parameters: Path) -> Outcome:
-    """Publish an example, train on `source`, and submit. Check that a winner is paid, and return the outcome."""
+    """Publish an example, train on `source`, and submit."""
+    project_id, terms = await publish(devnet, folder)
+    await run_script(folder / "train.py", source, parameters)
+    return await enter(devnet, project_id, terms, parameters)
+
+
+async def publish(devnet: Devnet, folder: Path):
     async with open_account(devnet) as owner:
         terms = load_terms(folder, await owner.reader.market.fetch_limits())
         project_id = await publish_project(owner, load_artefacts(folder), replace(terms, attempt_blocks=ATTEMPT_BLOCKS))
         await wait_for_project_open(owner.reader, project_id)
-    await run_script(folder / "train.py", source, parameters)
+    return project_id, terms
+
+
+async def enter(devnet: Devnet, project_id, terms, parameters: Path) -> Outcome:
+    """Submit a model, check that a winner is paid, and return the outcome."""
     async with open_account(devnet) as contributor:
         index = await submit(contributor, project_id, parameters)
         outcome = (await wait_for_outcome(contributor.reader, project_id, index)).outcome

@@ -16,7 +16,7 @@ from zarathustra.kinds.scripts import build_training_files
 from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT
 
 
-@pytest.mark.parametrize("example", ["square", "adapter", "transformer"])
+@pytest.mark.parametrize("example", ["square", "adapter", "heating"])
 def test_training_script_writes_parameters_that_fit_the_project(example: str, tmp_path: Path) -> None:
     source = ROOT / "examples" / example
     for path in source.iterdir():

@@ -20,7 +20,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts
 from zarathustra.sdk.publishing.owner import check_artefacts
 
-EXAMPLES = [ROOT / "examples" / name for name in ("tabular", "transformer", "heating")]
+EXAMPLES = [ROOT / "examples" / name for name in ("tabular", "heating")]
 LANGUAGE = ROOT / "examples" / "language"
 ADAPTER = ROOT / "examples" / "adapter"
 INITIAL_SEED = 2

@@ -1,10 +1,11 @@
-"""`zarathustra project init`: writes a new project, from the example or from the owner's data."""
+"""`zarathustra project init`: writes a new project, from the example or from the owner's module or data."""
 
 import asyncio
 import shlex
 import sys
 import time
 from collections.abc import Mapping
+from dataclasses import asdict
 from decimal import Context
 from functools import partial
 from pathlib import Path
@@ -23,6 +24,7 @@ from zarathustra.cli.output import (
     showing_progress,
     wrap,
 )
+from zarathustra.cli.owner.init_module import MODULE_OPTIONS, SHARED_OPTIONS, init_from_module, module_options
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
@@ -45,6 +47,7 @@ from zarathustra.sdk.competitions.creating.network_defaults import (
     measure_block_seconds,
 )
 from zarathustra.sdk.competitions.deadlines import parse_deadline
+from zarathustra.sdk.continuous.drafts import ContinuousDraft
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_leaderboard_labels, locate_test_set, require_empty
 from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize
@@ -79,8 +82,15 @@ class DeadlineType(click.ParamType):
             self.fail(error.message, param, ctx)
 
 
+def _parse_metric(context: click.Context, option: click.Parameter, name: str | None) -> str | None:
+    if name is None or context.params.get("module"):
+        return name
+    return click.Choice(tuple(METRICS), case_sensitive=False).convert(name, option, context)
+
+
 @click.command()
 @click.argument("folder", type=FOLDER)
+@module_options
 @click.option(
     "--data",
     type=click.Path(exists=True, path_type=Path),
@@ -165,10 +175,10 @@ class DeadlineType(click.ParamType):
 )
 @click.option(
     "--metric",
-    type=click.Choice(tuple(METRICS), case_sensitive=False),
+    callback=_parse_metric,
     metavar="NAME",
     help=f"One of {METRIC_LIST}. By default rmse for numbers, accuracy for balanced classes, and otherwise auc or "
-    "log-loss. f1 is macro F1.",
+    "log-loss. f1 is macro F1. With --module, the metric for generate(rng, n), or a name for the values of evaluate.",
 )
 @click.option(
     "--positive-class",
@@ -223,18 +233,23 @@ class DeadlineType(click.ParamType):
 def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bool, **options: Any) -> None:
     """Create a new project in FOLDER.
 
+    With --module and --evaluator, the project pays for better weights of your PyTorch model, as judged by your code.
+
     With --data, --holdout and --deadline, the project is a competition on a hidden test set. The command splits your
     data, trains a baseline, and derives all amounts from --prize. The test set is saved next to FOLDER.
 
     With --predictions, an entry is a file of predictions instead of a model.
 
-    Without --data, it is a small example that you can publish as it is, or adapt.
+    Without --module or --data, it is a small example that you can publish as it is, or adapt.
     """
     given = {name: value for name, value in options.items() if _is_given(name, value)}
     _validate_options(context, given, has_data=data is not None)
     path = load_context_profile(context).network
     network = load_network(path) if path else None
     require_empty(folder)  # before a large file is read
+    if "module" in given:
+        _echo_continuous(init_from_module(folder, given, network), folder, as_json=as_json)
+        return
     if data is not None and given.keys() & {"holdout", "after", "predictions"}:
         _init_competition(folder, data, given, network=network, as_json=as_json)
         return
@@ -262,7 +277,9 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
 
 def _is_given(name: str, value: object) -> bool:
     """Return whether an option was set. An empty --prize, as from an unset shell variable, must not change the rule."""
-    return value not in (None, ()) and value is not False and (value != "" or name == "prize")
+    if name == "higher_is_better":
+        return value is not None
+    return value not in (None, ()) and value is not False and (value != "" or name in ("prize", "reward"))
 
 
 def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
@@ -271,7 +288,13 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
     is_competition = bool(given.keys() & {"holdout", "after", "predictions"})
     for_predictions = [name for name in PredictionKind.options if name not in INHERITED_OPTIONS]
     for_models = ["after", *(name for name in INHERITED_OPTIONS if name not in PredictionKind.options)]
+    if has_module := "module" in given:
+        given = {name: value for name, value in given.items() if name not in SHARED_OPTIONS}
     rules = (
+        (not has_module, MODULE_OPTIONS, "needs --module, such as model.py:Net"),
+        (has_module, [name for name in given if name not in MODULE_OPTIONS], "cannot be combined with --module"),
+        (has_data, ("module",), "cannot be combined with --data: the evaluator generates the test data"),
+        ("evaluator" not in given, ("module",), "needs --evaluator, the Python file that tests the model"),
         ("predictions" not in given, for_predictions, "needs --predictions"),
         (not has_data, ("predictions",), "needs --data, a table or a folder of files"),
         ("predictions" in given, for_models, "cannot be combined with --predictions, which takes no models"),
@@ -354,6 +377,16 @@ def _init_competition(
         _echo_text("Keep the test set secret and back it up: you must release exactly this file after the deadline.")
         _echo_next_step(folder)
     for warning in warnings:
+        _warn(warning)
+
+
+def _echo_continuous(draft: ContinuousDraft, folder: Path, *, as_json: bool) -> None:
+    if as_json:
+        echo_json({"files": sorted(map(str, folder.iterdir())), **asdict(draft)})
+    else:
+        echo_rows({name: wrap(text, indent=max(map(len, draft.notes)) + 2) for name, text in draft.notes.items()})
+        _echo_next_step(folder)
+    for warning in draft.warnings:
         _warn(warning)
 
 

@@ -18,6 +18,7 @@ from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
+from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.publishing.check_report import CheckReport
@@ -25,6 +26,71 @@ from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
+
+
+def create_continuous(  # noqa: PLR0913  (the options of `project init`)
+    folder: str | PathLike[str],
+    module: Any,
+    example: Any,
+    evaluator: str | PathLike[str],
+    *,
+    metric: str | None = None,
+    higher_is_better: bool | None = None,
+    best: float | None = None,
+    reward: str = REWARD,
+    duration: Deadline = DURATION,
+    title: str | None = None,
+    description: str | None = None,
+    licence: str | None = None,
+    network: Zarathustra | None = None,
+) -> ContinuousDraft:
+    """Write a project that pays for better weights of your torch module, as `project init --module` does.
+
+    This runs your evaluator on the module twice, in torch and as operators will, and refuses if the scores differ. The
+    folder gets the source of the module's class, which `publish` makes public. It needs the extra `torch`.
+
+    Args:
+        folder: A new or empty folder.
+        module: The `torch.nn.Module`, with the weights to beat. Contributors can change its trainable parameters and
+            BatchNorm statistics. Its other tensors stay fixed.
+        example: A batch of inputs: a tensor or array, or a tuple of them. With None, it is taken from the evaluator.
+        evaluator: The path of a Python file that defines `evaluate(model, rng)`, `generate(rng, n)`, or both.
+            `evaluate` calls the model on NumPy arrays, and returns one loss per sample, or one number. `generate`
+            returns the inputs and targets of `n` samples, on which contributors train.
+        metric: Without `evaluate`: "mse", "mae", "rmse", "r2", "accuracy", "log-loss", "f1" or "auc". With it, the name
+            under which its values are shown.
+        higher_is_better: Whether `evaluate` returns scores instead of losses. One number needs True or False.
+        best: The value of a perfect model, which earns the whole reward. By default 0 for a loss that is not negative.
+        reward: What the whole way from your module to `best` earns, such as "2 ETH" or "5000 USDC".
+        duration: How long the project takes submissions: a `timedelta`, or a string such as "90d".
+        title: By default the folder's name.
+        description: By default the docstring of the evaluator's file.
+        licence: The licence of the models. By default Apache-2.0.
+        network: The network that the project must suit. By default that of the profile in use, if there is one.
+
+    Returns:
+        The module's two scores, the derived terms, and any warnings.
+
+    Raises:
+        Invalid: The folder is not empty, or operators could not reproduce your score. The message names the cause.
+        Retry: This machine cannot run the operators' sandbox.
+
+    Example:
+        print(zarathustra.create_continuous("burgers", Surrogate(), torch.zeros(1, 64), "evaluator.py"))
+    """
+    from zarathustra.sdk.continuous.creation import create_project  # needs torch
+
+    options = ContinuousOptions(
+        metric=metric,
+        higher_is_better=higher_is_better,
+        best=best,
+        reward=reward,
+        duration=duration,
+        title=title,
+        description=description,
+        licence=licence,
+    )
+    return run_sync(create_project(Path(folder), module, example, Path(evaluator), options, *_find_network(network)))
 
 
 def create_competition(  # noqa: PLR0913  (the options of `project init`)

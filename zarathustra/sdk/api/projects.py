@@ -8,7 +8,7 @@ from math import inf
 from operator import index as to_integer
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import Competition
@@ -47,7 +47,7 @@ from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open
-from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.download import fetch_artefacts, fetch_files
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.terms import MAX_COUNT
 from zarathustra.sdk.projects.updates import Update, fetch_updates
@@ -60,7 +60,11 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
 
 if TYPE_CHECKING:
+    from torch import nn
+
     from zarathustra.sdk.inference.predictor import Predictor
+
+ModuleT = TypeVar("ModuleT", bound="nn.Module")
 
 
 @dataclass(frozen=True)
@@ -461,6 +465,21 @@ class ProjectHandle:
         from zarathustra.sdk.inference.loading import fetch_predictor
 
         return self.network.read(lambda reader: fetch_predictor(reader, self.project_id))
+
+    def load_champion_into(self, module: ModuleT) -> ModuleT:
+        """Download the champion's weights into a torch module, and return the module in evaluation mode.
+
+        Args:
+            module: An instance of the class that the owner passed to `create_continuous`.
+
+        Raises:
+            Invalid: The module does not fit the project.
+        """
+        from zarathustra.converters.modules import load_weights
+
+        files = self.network.read(lambda reader: fetch_artefacts(reader, self.project_id, attachments=False))
+        load_weights(module, files.architecture, files.parameters, files.base)
+        return module.eval()
 
     def fetch_confidence_bound(self) -> Micro | None:
         """Return the 99.9 % lower confidence bound of the winner's gain in millionths, or None without a winner.

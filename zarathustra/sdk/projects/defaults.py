@@ -22,7 +22,11 @@ def count_attempt_blocks(
     architecture: bytes, *, samples: int, rounds: int, block_seconds: float = ETHEREUM_BLOCK_SECONDS
 ) -> int:
     """Return how many blocks to allow for one evaluation (`attempt_blocks`), so that even slow operators finish."""
-    work = compute_scoring_work(architecture, samples=samples, rounds=rounds)
+    return count_blocks_for_work(compute_scoring_work(architecture, samples=samples, rounds=rounds), block_seconds)
+
+
+def count_blocks_for_work(work: int, block_seconds: float) -> int:
+    """Return `attempt_blocks` for an evaluation in which one model takes this much work."""
     return min(MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS)
 
 

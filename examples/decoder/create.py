@@ -1,0 +1,13 @@
+"""Writes this example's project: python create.py FOLDER"""
+
+import sys
+from pathlib import Path
+
+import torch
+from model import Decoder
+
+import zarathustra
+
+torch.manual_seed(0)
+module, example, evaluator = Decoder(), torch.zeros(1, 5, 5), Path(__file__).with_name("evaluator.py")
+print(zarathustra.create_continuous(sys.argv[1], module, example, evaluator, metric="accuracy"))

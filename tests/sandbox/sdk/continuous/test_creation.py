@@ -1,0 +1,173 @@
+"""Tests that `create_continuous` publishes what the owner's code computes, for the baseline and for better models."""
+
+import asyncio
+import json
+from textwrap import dedent
+
+import numpy as np
+import pytest
+import torch
+from torch import nn
+
+import zarathustra
+from zarathustra.cli.main import main
+from zarathustra.core.promotion import LEVEL, compute_gain, mean_score
+from zarathustra.files.weights import encode_weights
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.continuous import creation
+from zarathustra.sdk.publishing.folders import load_project
+
+SQUARED_ERROR = """
+def evaluate(model, rng):
+    x = rng.normal(size=(256, 1))
+    return (model(x) - x) ** 2
+"""
+
+
+def build_line(slope):
+    module = nn.Linear(1, 1, bias=False)
+    nn.init.constant_(module.weight, slope)
+    return module
+
+
+@pytest.fixture
+def create(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "home"))
+    monkeypatch.chdir(tmp_path)
+
+    def run(source, module=None, **options):
+        (tmp_path / "test.py").write_text(dedent(source))
+        draft = zarathustra.create_continuous("project", module or build_line(0), None, "test.py", **options)
+        return draft, load_project(tmp_path / "project", None)
+
+    return run
+
+
+def challenge(project, module):
+    """Return a module's score in the owner's unit, and its reward in ETH."""
+    files, terms = project.artefacts, project.terms
+
+    async def score(*models):
+        async with Scorer() as scorer:
+            jobs = [ScoringJob(files.architecture, files.evaluator, x, 16, bytes(32), base=files.base) for x in models]
+            return [await scorer.score(job) for job in jobs]
+
+    weights = encode_weights(module.state_dict(), files.spec.fixed_architecture, files.base)
+    champion, challenger = asyncio.run(score(files.parameters, weights))
+    gain = compute_gain(champion, challenger, k=0, alpha_ppm=1, level=LEVEL).lower_bound
+    reward = min(terms.max_reward, terms.reward_rate * gain) if gain >= terms.min_gain else 0
+    return files.spec.measure.to_value(mean_score(challenger.scores)), reward / 1e18
+
+
+def test_tiny_losses_are_paid_in_proportion_and_the_owners_names_keep_their_meaning(create):
+    source = """
+        '''A line.'''
+        from __future__ import annotations
+        SAMPLES, GRID = 2**9, 0.75
+        LEVEL = 3
+
+        def evaluate(model, rng, unit=1e-12):
+            x = rng.normal(size=(2 * SAMPLES, 1))
+            return unit * (model(x) - LEVEL * x) ** 2
+
+        if __name__ == "__main__":
+            import matplotlib
+    """
+    draft, project = create(source, reward="2 ETH", duration="10d")
+
+    assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5, abs=0)
+    assert challenge(project, build_line(1.5)) == pytest.approx((2.25e-12, 1.45), rel=0.08, abs=0)
+    assert project.artefacts.spec.python_evaluator.loss_range
+    assert project.artefacts.spec.metadata.description == "A line."
+    assert project.terms.open_blocks == 72_000
+    assert project.terms.pool >= 2 * project.terms.max_reward  # or the first win would end the project
+
+
+def test_likelihood_that_turns_negative_only_for_good_models_is_not_clipped(create):
+    source = """
+        import numpy as np
+
+        def evaluate(model, rng):
+            log_sigma = model(np.ones((512, 1)))[:, 0]
+            return 0.9 + log_sigma + 0.5 * (rng.normal(0, np.exp(-4), 512) / np.exp(log_sigma)) ** 2
+    """
+    assert challenge(create(source)[1], build_line(-4)) == pytest.approx((-2.6, 1), rel=0.02)
+
+
+def test_better_policy_may_play_longer_episodes_than_the_baseline(create):
+    source = """
+        def evaluate(model, rng):
+            state, steps = rng.uniform(0.1, 0.2, 1), 0
+            while abs(state[0]) < 1 and steps < 60:
+                state, steps = 2 * state + model(state), steps + 1  # one sample, without a batch axis
+            return steps
+    """
+    draft, project = create(source, higher_is_better=True, best=60)
+
+    assert "set CALLS" in draft.warnings[0]
+    assert challenge(project, build_line(-2)) == pytest.approx((60, 1), rel=0.03)
+
+
+class Heads(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.line = build_line(2)
+
+    def forward(self, x):
+        return {"z": self.line(x)[:, 0], "a": self.line(x).sigmoid()}
+
+
+def test_evaluator_gets_a_dictionary_of_outputs_as_the_module_returns_it(create):
+    source = """
+        def evaluate(model, rng):
+            x = rng.normal(size=(8, 1))
+            return model(x)["z"] / x[:, 0] + model(0 * x)["a"][:, 0]
+    """
+    assert create(source, Heads())[0].operator_score == pytest.approx(2.5)
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ("import numpy" + SQUARED_ERROR.replace("rng.", "numpy.random.default_rng(1)."), "same for every seed"),
+        (SQUARED_ERROR.replace("(model(x) - x) ** 2", "abs(model(x) - x).mean()"), "a loss or a score"),
+        (SQUARED_ERROR.replace("(model(x) - x) ** 2", "(model(x) > 0) == (x > 0)"), "does not look like a loss"),
+        (SQUARED_ERROR.replace("** 2", "** 2, x"), "found tuple"),
+        (SQUARED_ERROR.replace("** 2", "* 0"), "nothing is left"),
+        (SQUARED_ERROR.replace("** 2", "** two"), "test.py, line 4: NameError"),
+        ("import torch" + SQUARED_ERROR, "import"),
+        ("open('test.py').close()" + SQUARED_ERROR, "sandbox"),
+        ("def generate(rng, n): pass", "name a metric"),
+    ],
+)
+def test_unusable_evaluator_is_refused_before_anything_is_written(create, tmp_path, source, message):
+    with pytest.raises(zarathustra.Invalid, match=message):
+        create(source)
+    assert not (tmp_path / "project").exists()
+
+
+def test_conversion_that_changes_the_score_is_refused(create, monkeypatch):
+    convert = creation.convert_module
+    monkeypatch.setattr(creation, "convert_module", lambda _module, example: convert(build_line(0.001), example))
+    with pytest.raises(zarathustra.Invalid, match="in torch, but operators would find"):
+        create(SQUARED_ERROR)
+
+
+@pytest.mark.usefixtures("create")
+def test_command_makes_a_project_from_windows_files_and_a_checkpoint(tmp_path, capsys):
+    generate = "def generate(rng, n):\n    x = rng.normal(size=(n, 1))\n    return x, 3 * x[:, 0] + 0.25\n"
+    (tmp_path / "data.py").write_text(generate, encoding="utf-8-sig", newline="\r\n")
+    (tmp_path / "net.py").write_text("from torch.nn import Linear\nprint('loaded')\n", newline="\r\n")
+    torch.save(build_line(3).state_dict(), "best.pt")
+    options = "--metric MAE --module net.py:Linear(1,1,False) --evaluator data.py --weights best.pt --json"
+
+    with pytest.raises(SystemExit) as ended:
+        main(["project", "init", "project", *options.split()])
+
+    assert not ended.value.code
+    assert json.loads(capsys.readouterr().out)["operator_score"] == pytest.approx(0.25)
+    inputs, targets = zarathustra.generate_data("project", 1500)
+    assert len(np.unique(inputs)) > 1490
+    assert targets == pytest.approx(3 * inputs[:, 0] + 0.25, abs=1e-5)
+    assert zarathustra.load_champion(build_line(0), "project").weight.item() == 3

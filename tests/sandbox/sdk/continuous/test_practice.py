@@ -1,0 +1,75 @@
+"""Tests training against an owner's evaluator, and that its code leaves the sandbox only with consent."""
+
+import numpy as np
+import pytest
+import torch
+
+import zarathustra
+from zarathustra.converters.modules import convert_module
+from zarathustra.scoring.owner_code import local
+from zarathustra.scoring.practice import OwnerJudge
+from zarathustra.sdk.training.module_folder import encode_sample
+
+# With the weight w, the mean loss is (1 + w)⁶. Without the feedback, its gradient would come out otherwise.
+CLOSED_LOOP = """
+SAMPLES = 1024
+CALLS = 3
+def evaluate(model, rng):
+    x = rng.uniform(0.99, 1.01, (SAMPLES, 1))
+    for _ in range(3):
+        x = x + model(x)
+    return {}
+"""
+INTRUDER = """
+def evaluate(model, rng): ...
+def generate(rng, n):
+    open({path!r}, "w").close()
+    return rng.random(n)
+"""
+
+
+@pytest.fixture
+def folder(tmp_path):
+    torch.manual_seed(0)
+    module = torch.nn.Linear(1, 1, bias=False)
+    torch.nn.init.constant_(module.weight, -0.3)
+    converted = convert_module(module, torch.ones(1, 1))
+    (tmp_path / "architecture.json").write_bytes(converted.architecture)
+    (tmp_path / "champion.safetensors").write_bytes(converted.weights)
+    (tmp_path / "base.safetensors").write_bytes(converted.base)
+    (tmp_path / "evaluator.py").write_text(INTRUDER.format(path=str(tmp_path / "intruded")))
+    return tmp_path
+
+
+@pytest.mark.parametrize(
+    ("result", "steps", "is_trusted"), [("x[:, 0] ** 2\nLOSS_RANGE = 9", 8, False), ("-(x ** 2).mean()", 300, True)]
+)
+def test_estimated_gradient_includes_a_simulators_feedback(folder, result, steps, is_trusted):
+    module = zarathustra.load_module(folder)
+    judge = OwnerJudge(module, CLOSED_LOOP.format(result).encode(), is_trusted=is_trusted)
+
+    for _ in range(steps):
+        (judge.compute_loss() / steps).backward()
+
+    assert judge.measure() == pytest.approx(0.7**6, rel=0.01)
+    assert module.weight.grad.item() == pytest.approx(6 * 0.7**5, rel=0.25)
+
+
+def test_owners_generator_cannot_touch_files(folder):
+    with pytest.raises(zarathustra.ZarathustraError):
+        zarathustra.generate_data(folder, 4)
+    assert not (folder / "intruded").exists()
+
+
+def test_machine_without_a_sandbox_gets_the_sample_unless_the_contributor_consents(folder, monkeypatch):
+    monkeypatch.setattr(local, "ZYGOTE_MODULE", "zarathustra.missing")
+    with pytest.raises(zarathustra.Retry, match="trust_owner"):
+        zarathustra.generate_data(folder, 2)
+    (folder / "sample.safetensors").write_bytes(encode_sample([np.arange(3)]))
+
+    with pytest.warns(UserWarning, match="always the same"):
+        assert zarathustra.generate_data(folder, 2)[0].tolist() == [0, 1]
+    assert not (folder / "intruded").exists()
+
+    assert zarathustra.generate_data(folder, 5, trust_owner=True)[0].shape == (5,)
+    assert (folder / "intruded").exists()

@@ -1,0 +1,127 @@
+"""Runs a project's Python evaluator on a contributor's machine, to get losses and training data from it."""
+
+import asyncio
+import secrets
+import threading
+import weakref
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Retry
+from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES
+from zarathustra.formats.evaluators.goals import MAX_LOSS
+from zarathustra.formats.python_evaluator import MAX_CALLS, parse_project_evaluator
+from zarathustra.scoring.metrics import MICRO, NANO, Round
+from zarathustra.scoring.owner_code import program
+from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
+from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
+from zarathustra.scoring.owner_code.runner import SOLVER_MODULE, ZYGOTE_MODULE, OwnerCode
+
+# The wrapper of `create_continuous` may report only a round's mean, but training needs each sample's loss. Those can be
+# negative, so they are mapped from ±1000 to the range that a result can hold.
+SAMPLE_LOSSES: Final = b"""
+def evaluate(model, rng):
+    losses = _scaled_losses(model, rng)
+    return (losses if len(losses) == SAMPLES else _np.full(SAMPLES, losses.mean())) / 2 + 500
+"""
+# Training data leave the sandbox as the arguments of model calls.
+SEND_DATA: Final = b"""
+def evaluate(model, rng):
+    def send(data):
+        parts = tuple(data.values()) if isinstance(data, dict) else data
+        return list(map(send, parts)) if isinstance(parts, tuple) else model(data)
+
+    send(generate(rng, %d))
+    return 0
+"""
+NO_SANDBOX: Final = (
+    "this machine cannot sandbox the owner's code. If you have read evaluator.py and trust it, set TRUST_OWNER = True "
+    "in train.py, or pass trust_owner=True"
+)
+
+Model = Callable[..., Sequence[Array]]
+
+
+class LocalEvaluator:
+    """A Python evaluator with a synchronous interface. It runs in the sandbox, unless the contributor trusts it.
+
+    The methods raise Invalid if the code fails, and Retry if this machine cannot run it.
+    """
+
+    def __init__(self, architecture: Architecture, source: bytes, data: bytes = b"", *, is_trusted: bool) -> None:
+        declared = parse_project_evaluator(architecture, source)
+        self._architecture = architecture
+        self._is_trusted = is_trusted
+        self._job = RoundJob(
+            key=b"",
+            samples=declared.samples,
+            loss_range=declared.loss_range,
+            source=source,
+            data=data if declared.has_data else b"",
+            calls=max(declared.calls, MAX_CALLS),
+            is_extended=declared.is_extended,
+        )
+        self._code = OwnerCode(module=SOLVER_MODULE if declared.has_solvers else ZYGOTE_MODULE)
+        self._loop = asyncio.new_event_loop()
+        # A notebook's own thread already runs an event loop, and the sandbox ends with the thread that started it.
+        threading.Thread(target=_serve, args=(self._loop, self._code), daemon=True).start()
+        weakref.finalize(self, self._loop.call_soon_threadsafe, self._loop.stop)
+
+    def compute_losses(self, key: bytes, model: Model) -> Array:
+        """Run the round with this key, and return each sample's loss, or the negated score of the round."""
+
+        def call(*arrays: Array) -> Sequence[Array]:
+            pairs = zip(arrays, self._architecture.inputs, strict=True)
+            return model(*(one.astype(np.int64 if item.is_integer else np.float32) for one, item in pairs))
+
+        job = self._job
+        if is_mapped := job.loss_range is None and b"\ndef _scaled_losses(" in job.source:
+            job = replace(job, source=job.source + SAMPLE_LOSSES, loss_range=MAX_LOSS)
+        scored = self._run(job, key, call)
+        if scored.losses is None:
+            return np.array([-scored.score / MICRO])
+        return 2 * scored.losses / NANO - MAX_LOSS if is_mapped else scored.losses / NANO
+
+    def generate(self, rows: int) -> list[Array]:
+        """Return the arrays of the owner's `generate`, for at most as many rows as one round is known to manage."""
+        arrays, rows = [], min(rows, self._job.samples, DEFAULT_SAMPLES)
+
+        def receive(array: Array) -> Sequence[Array]:
+            arrays.append(array)
+            return [np.zeros(1)]
+
+        job = replace(self._job, source=self._job.source + SEND_DATA % rows, loss_range=None, data=b"")
+        self._run(job, secrets.token_bytes(16), receive)
+        return arrays
+
+    def _run(self, job: RoundJob, key: bytes, model: Model) -> Round:
+        def compute(*inputs: Any) -> list[Array]:
+            return [y.astype(np.float64) if y.dtype.kind == "f" else y for y in model(*map(np.asarray, inputs))]
+
+        async def answer(call: bytes) -> bytes:
+            return encode_arrays(bytes([Kind.OUTPUT]), compute(*parse_arrays(call, 2)))
+
+        job = replace(job, key=key, deal=Deal(key, 0, MIN_ROUNDS))
+        if self._is_trusted:
+            return program.run(job, lambda *inputs: tuple(y) if len(y := compute(*inputs)) > 1 else y[0])
+        running = asyncio.run_coroutine_threadsafe(self._code.run_round(job, answer), self._loop)
+        try:
+            return running.result()[0]
+        except Retry as error:
+            if error.reason is not Reason.SANDBOX_UNAVAILABLE:
+                raise
+            raise Retry(error.reason, NO_SANDBOX, cause=error.message) from error
+        finally:
+            running.cancel()  # after Ctrl-C
+
+
+def _serve(loop: asyncio.AbstractEventLoop, code: OwnerCode) -> None:
+    loop.run_forever()
+    loop.run_until_complete(code.stop())
+    loop.close()

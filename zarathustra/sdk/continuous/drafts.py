@@ -1,0 +1,47 @@
+"""The options and the result of `create_continuous`. Importing them needs no torch."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.core.formatting.rows import format_rows
+from zarathustra.sdk.competitions.deadlines import Deadline
+
+REWARD: Final = "1 ETH"
+DURATION: Final = "30d"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ContinuousOptions:
+    """The options that `create_continuous` documents. `source` replaces the search for the module's source."""
+
+    reward: str = REWARD
+    duration: Deadline = DURATION
+    title: str | None = None
+    description: str | None = None
+    licence: str | None = None
+    metric: str | None = None
+    best: float | None = None
+    higher_is_better: bool | None = None
+    source: str | None = None
+    progress: Callable[[str], None] = lambda _step: None
+
+
+@dataclass(frozen=True)
+class ContinuousDraft:
+    """A new continuous project, as `create_continuous` wrote it. Print it for a summary.
+
+    Attributes:
+        torch_score: The mean of your evaluator's values for your module, computed in torch.
+        operator_score: The same mean as operators compute it, on the same test data.
+        notes: What was derived, such as the rewards and the limits, by topic.
+        warnings: What you should look at before you publish.
+    """
+
+    torch_score: float
+    operator_score: float
+    notes: Mapping[str, str]
+    warnings: Sequence[str]
+
+    def __str__(self) -> str:
+        return "\n".join([format_rows(self.notes), *(f"warning: {text}" for text in self.warnings)])

@@ -1,0 +1,91 @@
+"""The trial of a new project: scores the owner's module in torch, and checks that operators get the same score."""
+
+import secrets
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import inf
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.promotion import MIN_ROUNDS, mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.core.sub_seeds import sub_seed
+from zarathustra.core.types import Micro, Seed
+from zarathustra.formats.measures import ONE
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel, TrialRound, run_round
+from zarathustra.sdk.evaluation.preflight import UNFINISHED
+from zarathustra.sdk.projects.definition import Artefacts
+
+ROUNDING: Final = 1e-4  # two float32 implementations may differ by this share of the baseline's loss
+
+
+@dataclass(frozen=True)
+class TorchTrial:
+    """The owner's evaluator on the owner's module, for the rounds of one seed."""
+
+    seed: Seed
+    rounds: Sequence[TrialRound]
+    highest_loss: float = inf  # the owner's own LOSS_RANGE
+
+    @property
+    def values(self) -> Array:
+        return np.minimum(np.concatenate([one.values.ravel() for one in self.rounds]), self.highest_loss)
+
+    @property
+    def means(self) -> Array:
+        return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
+
+
+def score_in_torch(evaluator: OwnFile, model: TorchModel, highest_loss: float) -> TorchTrial:
+    """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
+    seed = Seed(secrets.token_bytes(32))
+    first, *others = [run_round(evaluator, model, sub_seed(seed, number)[:16]) for number in range(MIN_ROUNDS)]
+    if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
+        raise Invalid(
+            Reason.BAD_EVALUATOR,
+            "the test data are the same for every seed, so a model could memorize them: generate them with the "
+            "argument `rng`, and set no seed of your own",
+        )
+    return TorchTrial(seed, [first, *others], highest_loss)
+
+
+async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> tuple[Micro, float]:
+    """Score the project's files in the sandbox, on the trial's seed. Return the score and the seconds per round.
+
+    Raises Invalid if that fails, or if the score differs from the one in torch.
+    """
+    files = artefacts.architecture, artefacts.evaluator, artefacts.parameters
+    job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=trial.seed, base=artefacts.base)
+    started = time.monotonic()
+    try:
+        async with Scorer() as scorer:
+            scores = (await scorer.score(job)).scores
+    except (Invalid, Retry) as error:
+        if isinstance(error, Retry) and error.reason not in UNFINISHED:
+            raise
+        is_limit = error.reason in (*UNFINISHED, Reason.TOO_EXPENSIVE)
+        advice = "Use fewer samples or steps" if is_limit else "It has no files, network or other processes"
+        why = f"your evaluator runs in torch, but fails in the operators' sandbox ({error.message}). {advice}"
+        raise Invalid(error.reason, why, **error.details) from error
+    _require_agreement(artefacts, trial, scores)
+    return mean_score(scores), (time.monotonic() - started) / MIN_ROUNDS
+
+
+def _require_agreement(artefacts: Artefacts, trial: TorchTrial, scores: Sequence[Micro]) -> None:
+    measure, score = artefacts.spec.measure, mean_score(scores)
+    gaps = np.array([measure.to_value(one) for one in scores]) - trial.means
+    rounding = abs(measure.factor) * (1 + ROUNDING * abs(score)) / ONE
+    # A chaotic simulation amplifies rounding errors, but in no particular direction. This allows four standard errors.
+    if abs(gaps.mean()) > rounding + gaps.std():
+        raise Invalid(
+            Reason.BAD_EVALUATOR,
+            f"your module's {measure.name} is {trial.means.mean():.6g} in torch, but operators would find "
+            f"{measure.to_value(score):.6g}. They compute the model in float32, one sample at a time, and keep no "
+            "state between calls",
+        )

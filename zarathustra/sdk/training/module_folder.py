@@ -1,0 +1,133 @@
+"""What a training script needs from a pulled project: the champion as a torch module, and fresh training data."""
+
+import re
+import time
+import warnings
+from collections.abc import Sequence
+from math import inf
+from os import PathLike
+from pathlib import Path
+from typing import TypeVar
+
+import numpy as np
+from torch import nn
+
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.files.arrays import decode_arrays, encode_data_set
+from zarathustra.files.user_files import read_file
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import SAMPLE
+from zarathustra.legacy.torch_converter.convert import to_torch
+from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.scoring.owner_code.local import LocalEvaluator
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PYTHON_EVALUATOR
+
+ModuleT = TypeVar("ModuleT", bound=nn.Module)
+
+
+def load_module(folder: str | PathLike[str]) -> nn.Module:
+    """Return a project's champion as a trainable torch module that runs none of the owner's code.
+
+    It has the same state dict as the owner's class, and computes what that class does in evaluation mode.
+
+    Args:
+        folder: A pulled project with a fixed architecture. An owner's own folder has the baseline instead.
+
+    Raises:
+        Invalid: A file is missing or malformed.
+
+    Example:
+        module = zarathustra.load_module("project-2")
+    """
+    return to_torch(*_read_model(folder))
+
+
+def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
+    """Load a project's champion into an instance of the owner's class, and return it in evaluation mode.
+
+    This also restores the fixed tensors, such as random buffers, which a submission must not change.
+
+    Args:
+        module: An instance of the class that the owner passed to `create_continuous`.
+        folder: The pulled project. An owner's own folder has the baseline instead.
+
+    Raises:
+        Invalid: The module does not fit the project, or a file is missing or malformed.
+
+    Example:
+        module = zarathustra.load_champion(Surrogate(), "project-2")
+    """
+    from zarathustra.converters.modules import load_weights  # needs the extra `torch`
+
+    load_weights(module, *_read_model(folder))
+    return module.eval()
+
+
+def generate_data(
+    folder: str | PathLike[str], n: int, *, seconds: float = inf, trust_owner: bool = False
+) -> tuple[Array, ...]:
+    """Return fresh training data from the owner's `generate(rng, n)`, which runs in the sandbox.
+
+    On a machine without a sandbox, this warns, and returns up to `n` rows of the project's published sample.
+
+    Args:
+        folder: The pulled project.
+        n: The number of samples.
+        seconds: Return fewer samples if generating them takes longer than this.
+        trust_owner: Run the owner's code in this process, where it can do anything that you can.
+
+    Returns:
+        The arrays in the order in which `generate` returns them, as float32 or int64.
+
+    Raises:
+        Invalid: The evaluator has no `generate`, or that function fails.
+
+    Example:
+        inputs, targets = map(torch.from_numpy, zarathustra.generate_data("project-2", 10_000))
+    """
+    source = _read(folder, PYTHON_EVALUATOR)
+    if not re.search(rb"(?m)^def +generate\b", source):
+        why = "this project's evaluator has no generate(rng, n): train on its scores, as train.py does"
+        raise Invalid(Reason.BAD_EVALUATOR, why)
+    if n < 1:
+        raise Invalid(Reason.BAD_ARGUMENT, "the number of samples must be at least 1")
+    evaluator = LocalEvaluator(parse_architecture(_read(folder, ARCHITECTURE)), source, is_trusted=trust_owner)
+    try:
+        arrays = _generate(evaluator, n, seconds)
+    except Retry as error:
+        if error.reason is not Reason.SANDBOX_UNAVAILABLE or not Path(folder, SAMPLE).exists():
+            raise
+        warnings.warn(f"These rows are from {SAMPLE}, and are always the same: {error.message}", stacklevel=2)
+        arrays = [one for _, one in sorted(decode_arrays(_read(folder, SAMPLE)).items())]
+    return tuple(_cast(one[:n]) for one in arrays)
+
+
+def encode_sample(arrays: Sequence[Array]) -> bytes:
+    """Return the file of published training data. The arrays' names give their order."""
+    return encode_data_set({f"array{number:02}": _cast(one) for number, one in enumerate(arrays)})
+
+
+def _generate(evaluator: LocalEvaluator, rows: int, seconds: float) -> list[Array]:
+    batches, end = list[list[Array]](), inf
+    while rows > 0 and time.monotonic() < end:
+        batches.append(batch := list(map(_cast, evaluator.generate(rows))))
+        if not batch or not all(one.ndim and len(one) for one in batch):
+            raise Invalid(Reason.BAD_EVALUATOR, "the owner's generate(rng, n) returned no rows")
+        rows, end = rows - len(batch[0]), min(end, time.monotonic() + seconds)
+    return list(map(np.concatenate, zip(*batches, strict=True)))
+
+
+def _cast(array: Array) -> Array:
+    return array.astype(np.float32 if array.dtype.kind == "f" else np.int64)
+
+
+def _read_model(folder: str | PathLike[str]) -> tuple[bytes, bytes, bytes]:
+    weights = CHAMPION if Path(folder, CHAMPION).exists() or not Path(folder, INITIAL).exists() else INITIAL
+    base = _read(folder, BASE) if Path(folder, BASE).exists() else b""
+    return _read(folder, ARCHITECTURE), _read(folder, weights), base
+
+
+def _read(folder: str | PathLike[str], name: str) -> bytes:
+    return read_file(Path(folder, name), max_bytes=MAX_PARAMETERS_BYTES)

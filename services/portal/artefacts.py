@@ -106,7 +106,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
 
         return fetch_and_parse
 
-    finders = {
+    finders: dict[str, Find] = {
         METADATA: build_fetcher(MAX_BYTES, describe_metadata),
         ANNOUNCEMENT: build_fetcher(MAX_ANNOUNCEMENT_BYTES, parse_announcement),
         ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),

@@ -1,5 +1,6 @@
 """Shows scores the way people know them: with the metric's usual name and sign, in the target's own unit."""
 
+import re
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Final
@@ -83,6 +84,7 @@ def format_significant(value: float, *, trim: bool = False, step: float = 0.0, b
     """Format a finite number as `format_number` does. `trim` drops trailing zeros after the point."""
     digits = count_digits(value, best)
     if value and not SCIENTIFIC[0] <= abs(value) < SCIENTIFIC[1]:
-        return f"{Decimal(value):.{digits - 1}e}".replace("-", "−")
+        text = f"{Decimal(value):.{digits - 1}e}".replace("-", "−")
+        return re.sub(r"\.?0+e", "e", text) if trim else text
     text = format_number(value + 0.0, step, digits=digits).replace("-", "−")
     return text.rstrip("0").rstrip(".") if trim and "." in text else text

@@ -131,4 +131,5 @@ def count_decimals(marks: Sequence[float]) -> int:
 
 def _format_tick(mark: float, decimals: int) -> str:
     text = f"{mark:,.{decimals}f}"
-    return (text if len(text) <= MAX_LABEL else f"{mark:.3g}").replace("-", "−")
+    digits = MAX_LABEL - 2 if 0.1 <= abs(mark) < 1e6 else 3  # without an exponent, more digits fit
+    return (text if len(text) <= MAX_LABEL else f"{mark:.{digits}g}").replace("-", "−")

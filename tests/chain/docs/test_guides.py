@@ -98,7 +98,7 @@ def test_owner_following_the_guide_publishes_and_recovers_unspent_funds(
     run_section("Publish a project", with_torch=with_torch)
     run_section("Build your own project", with_torch=with_torch)
     out = capsys.readouterr().out
-    assert "OPEN, champion 0 at +0.900000" in out
+    assert "OPEN, champion 0 with R² 0.9000" in out
     assert "withdrawn  8.45 ETH" in out
     assert find_width(out) <= COLUMNS
 

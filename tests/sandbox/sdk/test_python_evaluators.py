@@ -9,9 +9,15 @@ from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[impor
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Micro, Seed
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.preflight import open_jailed, validate_portability
+from zarathustra.sdk.evaluation.preflight import (
+    AMPLIFIES_ROUNDING,
+    _check_portability,
+    open_jailed,
+    validate_portability,
+)
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.templates.folders import create_project
 
@@ -46,3 +52,11 @@ async def test_chaotic_simulation_fails_the_portability_check(job: ScoringJob) -
     chaotic = job.evaluator.replace(b"\n    x = rng.uniform(-2, 2, (SAMPLES, 1))\n", CHAOTIC)
     with pytest.raises(Invalid, match=r"other CPU kernels .* 16 of 16 rounds differ"):
         await validate(replace(job, evaluator=chaotic))
+
+
+@pytest.mark.skipif(not __cpu_features__.get("AVX2"), reason="this CPU has only the pinned kernels")
+async def test_chaotic_simulation_of_an_owners_module_only_gets_a_warning(job: ScoringJob) -> None:
+    job = replace(job, evaluator=job.evaluator.replace(b"\n    x = rng.uniform(-2, 2, (SAMPLES, 1))\n", CHAOTIC))
+    spec = ProjectSpec(architecture=b'{"format": "architecture/4"}')
+    async with open_jailed() as score:
+        assert await _check_portability(job, await score(job), Micro(0), spec) == (AMPLIFIES_ROUNDING,)

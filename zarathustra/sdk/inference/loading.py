@@ -14,7 +14,8 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.drafting.tensors import INPUT
-from zarathustra.files.user_files import read_file, read_parameters, read_text
+from zarathustra.files.user_files import read_file, read_text
+from zarathustra.files.weights import read_base
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import read_model
@@ -131,14 +132,14 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
     document = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
     spec = ProjectSpec(architecture=document)
     architecture = spec.architecture
-    base = read_parameters(folder / BASE) if architecture.frozen else b""
+    base = read_base(folder / BASE, document) if architecture.frozen else b""
     preprocessing = None
     if (folder / PREPROCESSING).exists():
         preprocessing = _parse_model_preprocessing(
             read_text(folder / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
         )
     predictor = Predictor(
-        *read_model(architecture, read_project_model(path, spec), base),
+        *read_model(architecture, read_project_model(path, spec, base), base),
         preprocessing,
         f"the champion when the folder was pulled, {path}" if is_pulled else f"the baseline, {path}",
     )

@@ -1,0 +1,69 @@
+"""Publishes, pulls and dry-runs a project that was made from a torch module."""
+
+import json
+from dataclasses import replace
+
+import pytest
+import torch
+
+from tests.kit.chain.accounts import TERMS, open_account
+from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
+from zarathustra import create_continuous
+from zarathustra.cli.contributor.dry_run import describe_trial
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import RewardRule
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.evaluation import dry_runs
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.publishing.owner import change_metadata, publish_project, validate_engine
+from zarathustra.sdk.submissions.converting import convert_model
+from zarathustra.sdk.templates.folders import create_project
+from zarathustra.sdk.training.starter_kit import pull_project
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+GENERATE = "def generate(rng, n):\n    x = rng.choice([-1.0, 1.0], (n, 1))\n    return x, 1e-4 * x\n"
+
+
+async def test_contributor_gets_the_published_source_the_owners_metric_and_the_real_reward(
+    market, tmp_path, monkeypatch
+):
+    own, pulled, module = tmp_path / "own", tmp_path / "pulled", torch.nn.Linear(1, 1, bias=False)
+    torch.nn.init.zeros_(module.weight)
+    (tmp_path / "evaluator.py").write_text(GENERATE)
+    create_continuous(own, module, torch.ones(1, 1), tmp_path / "evaluator.py", metric="mse")
+    (own / "model.py").write_text("raise SystemExit")
+    files, owner = load_artefacts(own), open_account(market, ACCOUNTS[OWNER])
+    network = replace(owner.reader.network, engines=("float32",), formats=OPT_IN_FORMATS, is_private=True)
+    with pytest.raises(Invalid, match="not enabled architecture/4"):
+        validate_engine(files, TERMS, replace(network, formats=()))
+    owner = replace(owner, reader=replace(owner.reader, network=network))
+    terms = replace(TERMS, reward_rule=RewardRule.LINEAR, reward_rate=10**10, rounds=16)
+    project_id = await publish_project(owner, files, terms)
+    await market.certify(Verdict(champion_score=-(10**7), challenger_score=-(10**7)))
+    swapped = {"format": "metadata/1", "title": "Edited", "links": {"model.py": f"ipfs://{compute_cid(b'other')}"}}
+    await change_metadata(owner, project_id, json.dumps(swapped).encode())
+
+    await pull_project(owner.reader, project_id, pulled)
+    for name in ("model.py", "sample.safetensors"):
+        assert (pulled / name).read_bytes() == (own / name).read_bytes()
+    for text in ("1.000e-8", "up to 0.1 ETH", "network admit", "outside the sandbox"):
+        assert text in (pulled / "brief.md").read_text()
+
+    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
+    weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[5e-5]])})
+    rows = describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))
+    assert rows["challenger"].endswith(" 2.500e-9")
+    assert rows["reward"].startswith("0.07")
+    assert rows["reward"].endswith("up to 0.1 ETH now")
+    assert "warning" not in rows
+    weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1.0]])})
+    assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
+
+
+def test_stray_source_in_another_kind_of_project_is_not_published(tmp_path):
+    create_project(tmp_path, engines=["float32"])
+    before = load_artefacts(tmp_path)
+    (tmp_path / "model.py").write_text("private")
+    assert load_artefacts(tmp_path) == before

@@ -182,6 +182,16 @@ def graph_network():
     )
 
 
+@case((20, 3, 2))
+def lstm_for_each_sensor():
+    return Net(lambda m, x: m.lstm(x.flatten(0, 1))[0][:, -1].reshape(len(x), -1), lstm=nn.LSTM(2, 3, batch_first=True))
+
+
+@case((2, 200, 200))
+def wide_linear():
+    return nn.Sequential(nn.Flatten(), nn.Linear(80_000, 1))
+
+
 @case((7,))
 def belief_propagation():
     def forward(m, llr):
@@ -212,6 +222,8 @@ def ista_in_float64():
 def mixture_density():
     def forward(m, x, y):
         assert torch.isfinite(x).all()
+        if y.isnan().any():
+            raise ValueError("y is missing")
         logits, mean, scale = m.net(x).chunk(3, -1)
         parts = torch.distributions.Normal(mean, F.softplus(scale))
         density = torch.logsumexp(logits.log_softmax(-1) + parts.log_prob(y[:, None]), -1)
@@ -230,7 +242,7 @@ def hamiltonian():
             (slope,) = torch.autograd.grad(m.energy(x).sum() + x[:, 2:].square().sum(), x, create_graph=True)
         return torch.cat([slope[:, 2:], -slope[:, :2]], 1)
 
-    return Net(forward, energy=nn.Sequential(mlp(4, 4, nn.Softplus), nn.SiLU(), mlp(4, 1)))
+    return Net(forward, energy=nn.Sequential(mlp(4, 4, nn.Softplus), nn.LayerNorm(4), nn.SiLU(), mlp(4, 1)))
 
 
 @case((8,))

@@ -24,6 +24,7 @@ from zarathustra.wire.evaluator import EvaluateResult
 MORE: Final[Mapping[str, str]] = {
     "architecture": "See the [rules](../../spec/formats.md#fixed-architectures) and the [ops](../ops.md).",
     "architecture-2": "[Open architectures](../../spec/formats.md#open-architectures) has the rules.",
+    "architecture-4": "[Converted modules](../../spec/formats.md#converted-modules) has the rules.",
     "evaluator": "[Evaluators](../../spec/formats.md#evaluators) explains generators and targets.",
     "evaluator-2": "[Competitions](../../spec/formats.md#competitions) has the limits and the later versions.",
     "metadata": "`zarathustra project init` writes one; `zarathustra project check` reads it.",
@@ -31,6 +32,21 @@ MORE: Final[Mapping[str, str]] = {
     "receipt": "`zarathustra verify` writes and checks it.",
     "ticket": "`zarathustra submission submit` keeps one in the profile's folder before anything is paid.",
     "network": "`zarathustra config init --network FILE` keeps one in a profile.",
+}
+MODULE: Final = {
+    "format": "architecture/4",
+    "engine": "float32",
+    "takes": [{"shape": [3], "dtype": "float32"}],
+    "returns": [{"shape": [], "dtype": "float32"}],
+    "inputs": [{"id": "x", "shape": [3]}],
+    "outputs": ["y"],
+    "nodes": [
+        {"id": "centered", "op": "Affine", "in": ["x"], "args": {"shape": [3], "scale": False}},
+        {"id": "y", "op": "Linear", "in": ["centered"], "args": {"in_features": 3, "out_features": 1}},
+    ],
+    "weights": [{"names": ["head.weight"], "shape": [1, 3]}, {"names": ["head.bias"], "shape": [1]}],
+    "fixed": [{"names": ["mean"], "shape": [3], "role": "buffer"}],
+    "base": {"cid": compute_cid(b"base")},
 }
 
 
@@ -76,6 +92,7 @@ def build_examples(root: Path) -> Mapping[str, str]:
         "receipt": _build_receipt(report),
         "network": network,
         "evaluator-2": hidden,
+        "architecture-4": MODULE,
     }
     return {**files, "ticket": encode_ticket(ticket), **{name: _dump(one) for name, one in written.items()}}
 

@@ -12,7 +12,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO
-from zarathustra.formats import architecture, metadata, open_architecture, receipt, report
+from zarathustra.formats import architecture, metadata, module_state, open_architecture, receipt, report
 from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
@@ -58,6 +58,7 @@ def build_schemas() -> Mapping[str, Schema]:
     return {
         "architecture": build_architecture(),
         "architecture-2": build_open_architecture(),
+        "architecture-4": build_module_architecture(),
         "evaluator": build_evaluator(),
         "evaluator-2": build_holdout_evaluator(),
         "metadata": build_metadata(),
@@ -127,10 +128,46 @@ def build_open_architecture() -> Schema:
     )
 
 
+def build_module_architecture() -> Schema:
+    """Build the JSON Schema of `architecture/4`."""
+    shape, size = _list(_whole(1, MAX_DIMENSION), 1, MAX_RANK - 1), _whole(1, module_state.MAX_SIZE)
+    an_input = _object(
+        {"id": _text(IDENTIFIER), "shape": shape, "dtype": {"const": "float32"}}, required=("id", "shape")
+    )
+    batch = _object({"shape": _list(size, 0, MAX_RANK - 1), "dtype": {"enum": list(module_state.BATCH_DTYPES)}})
+    nodes = [_build_node(name, operation, shape) for name, operation in architecture.MODULE_OPERATIONS.items()]
+    tensor = _object(
+        {
+            "names": _list(_text(PRINTABLE), 1, module_state.MAX_TENSORS, "several if it is tied"),
+            "shape": _list(size, 0, MAX_RANK),
+            "role": {"enum": list(module_state.ROLES), "default": module_state.PARAMETER},
+            "complex": {"type": "boolean", "default": False},
+        },
+        required=("names", "shape"),
+    )
+    return _document(
+        architecture.ARCHITECTURE_4,
+        "A converted torch module. Submissions have the names of its state dict.",
+        {
+            "format": {"const": architecture.ARCHITECTURE_4},
+            "engine": {"enum": [name for name, engine in ENGINE_SPECS.items() if not engine.is_legacy]},
+            "takes": _list(batch, 1, architecture.MAX_INPUTS, "the module's inputs; shapes omit the batch"),
+            "returns": _list(batch, 1, architecture.MAX_OUTPUTS, "the module's outputs"),
+            "inputs": _list(an_input, 1, architecture.MAX_INPUTS, "the graph's inputs"),
+            "outputs": _list(_text(IDENTIFIER), 1, architecture.MAX_OUTPUTS, "ids of the graph's output nodes"),
+            "nodes": _list({"anyOf": nodes}, 1, architecture.MAX_MODULE_NODES, "ops of `docs/reference/ops.md`"),
+            "weights": _list(tensor, 1, module_state.MAX_TENSORS, "the tensors of a submission"),
+            "fixed": _list(tensor, 0, module_state.MAX_TENSORS, "the module's other tensors"),
+            "base": _object({"cid": {"type": "string"}}) | {"description": "the nodes' tensors and the fixed state"},
+        },
+        required=architecture.MODULE_KEYS,
+    )
+
+
 def _build_node(name: str, operation: Operation, shape: Schema) -> Schema:
     arguments = {key: _build_argument(kind, shape) for key, kind in operation.arguments.items()}
     needed = [key for key, kind in operation.arguments.items() if kind.default is None]
-    sources = _list(_text(IDENTIFIER), 1 if operation.max_inputs == 1 else 2, operation.max_inputs)
+    sources = _list(_text(IDENTIFIER), operation.min_inputs, operation.max_inputs)
     return _object(
         {"id": _text(IDENTIFIER), "op": {"const": name}, "in": sources, "args": _object(arguments, required=needed)}
         | {"weights": _text(IDENTIFIER)},

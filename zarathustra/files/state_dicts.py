@@ -11,10 +11,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import PARAMETERS, encode_arrays, to_array
 from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.module_state import FIXED_PREFIX, NAME, StateTensor
+from zarathustra.formats.module_state import COUNTER, FIXED_PREFIX, NAME, StateTensor
 from zarathustra.formats.parameters import parse_base
 
-COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter; NumPy may have given it a dimension
 COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
 MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
 ROUNDING: Final = 1e-5  # a computed buffer, such as a table of sines, differs between machines in its last bits
@@ -51,10 +50,12 @@ def match_names(
     tensors = dict(_iter_tensors(attributes)) | saved
     found = {name.removeprefix(prefix): one for name, one in tensors.items() if name.startswith(prefix)}
     known = {name: one for one in architecture.weights + architecture.fixed for name in one.names}
-    for name, tensor in found.items():
-        if name in known:
-            _validate_shape(name, tensor, known[name])
-        elif prefix + name in saved and not name.endswith(COUNTER):
+    for name in filter(known.__contains__, found):
+        _validate_shape(name, found[name], known[name])
+    for name in saved:
+        # Outside of the prefix, a checkpoint may hold a loss or an optimizer's state, but no further layer.
+        is_part = name.startswith(prefix) or name.endswith((".weight", ".bias"))
+        if is_part and not name.endswith(COUNTER) and not (name.startswith(prefix) and name[len(prefix) :] in known):
             raise Invalid(Reason.BAD_SHAPE, f"the project's model has no tensor `{name}`. {OTHER_CLASS}")
     return found
 

@@ -26,10 +26,11 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
 from zarathustra.files.reading import describe_content, read_file
-from zarathustra.files.state_dicts import COMPILED, COUNTER, MAX_DEPTH, encode_state, list_attributes
+from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, encode_state, list_attributes
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import validate_submission
+from zarathustra.formats.module_state import COUNTER
 from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.parameters import DTYPES

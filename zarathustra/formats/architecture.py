@@ -102,7 +102,7 @@ OPEN_FORMATS = (OPEN_FORMAT, ARCHITECTURE_3)
 REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
 MODULE_KEYS = (*REQUIRED_KEYS, "engine", "base", "weights", "fixed", "takes", "returns")
 MODULE_OPERATIONS = {name: op for name, op in OPEN_OPERATIONS.items() if name != "Trees" and not op.is_indexed}
-MAX_MODULE_NODES = 2048
+MAX_MODULE_NODES = 3072  # about as many as the file can hold; unrolled solvers need them
 LEAST_BATCH_ELEMENTS = 2**19  # minimum for bit-exact engines; larger models get bigger batches to reuse their weights
 MAX_BATCH = 4096  # samples; larger batches are no faster
 

@@ -17,6 +17,7 @@ ROLES: Final = ("parameter", "buffer", "attribute")  # an attribute is any tenso
 PARAMETER, BUFFER, ATTRIBUTE = ROLES
 BATCH_DTYPES: Final = ("float32", "int64", "bool")
 FIXED_PREFIX: Final = "fixed:"  # of the fixed state in a base file; no node id has a colon
+COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter affects no output, so no file has it
 MAX_TENSORS: Final = 2048
 MAX_SIZE: Final = 2**28  # of one axis; the engine's limits bound the total
 # Up to 32 dotted parts without control characters, because the names are printed and become nested modules.

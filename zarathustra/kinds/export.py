@@ -30,6 +30,8 @@ def export_model(architecture: Architecture, tensors: Tensors, preprocessing: Pr
 
 def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
     """Return the bare network, with the architecture's own inputs and outputs."""
+    if architecture.weights:
+        return _export_module(architecture, tensors)
     graph = GraphBuilder()
     inputs = [
         graph.add_input(one.id, np.int64 if one.is_integer else np.float32, one.shape) for one in architecture.inputs
@@ -37,6 +39,19 @@ def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
     outputs = _add_model(graph, architecture, tensors, inputs)
     for name, value, shape in zip(architecture.outputs, outputs, architecture.output_shapes, strict=True):
         graph.add_output(name, value, np.float32, shape)
+    return graph.serialize({})
+
+
+def _export_module(architecture: Architecture, tensors: Tensors) -> bytes:
+    """Return an `architecture/4` with the shapes and dtypes that the owner's module takes and returns."""
+    graph, inputs = GraphBuilder(), []
+    for item, taken in zip(architecture.inputs, architecture.takes, strict=True):
+        floats = graph.cast(graph.add_input(item.id, taken.dtype, taken.shape), np.float32)
+        inputs.append(graph.add("Reshape", floats, [SAME, *item.shape]))
+    outputs = _add_model(graph, architecture, tensors, inputs)
+    for name, value, returned in zip(architecture.outputs, outputs, architecture.returns, strict=True):
+        y = graph.cast(graph.add("Reshape", value, [SAME, *returned.shape]), returned.dtype)
+        graph.add_output(name, y, returned.dtype, returned.shape)
     return graph.serialize({})
 
 

@@ -1,4 +1,4 @@
-"""A trainable torch module for an `architecture/4`. It has the owner's state dict, and runs none of the owner's code."""
+"""A trainable torch module for an `architecture/4`, with the owner's state dict but none of the owner's code."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -14,7 +14,7 @@ from torch.nn import functional
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture, Node, compute_last_uses
-from zarathustra.formats.module_state import ATTRIBUTE, FIXED_PREFIX, PARAMETER, StateTensor
+from zarathustra.formats.module_state import ATTRIBUTE, COUNTER, FIXED_PREFIX, PARAMETER, StateTensor
 from zarathustra.formats.parameters import Tensors, holds_positions, parse_base, parse_trained
 from zarathustra.scoring.model import BUILDERS, GraphModule
 
@@ -27,6 +27,7 @@ class EquivalentModule(GraphModule):
 
     def __init__(self, architecture: Architecture, weights: bytes, base: bytes) -> None:
         nn.Module.__init__(self)  # it has no layers of its own
+        self.register_load_state_dict_pre_hook(_drop_counters)  # type: ignore[no-untyped-call]
         self._frozen = ()
         frozen, trained = parse_base(architecture, base), parse_trained(architecture, weights)
         self.architecture = architecture
@@ -61,6 +62,11 @@ class EquivalentModule(GraphModule):
             for y, one in zip(values, self.architecture.returns, strict=True)
         )
         return outputs[0] if len(outputs) == 1 else outputs
+
+
+def _drop_counters(_module: nn.Module, state: dict[str, Tensor], prefix: str, *_: object) -> None:
+    for name in [name for name in state if name.startswith(prefix) and name.endswith(COUNTER)]:
+        del state[name]
 
 
 def _flatten(weight: Tensor) -> Tensor:

@@ -38,6 +38,7 @@ EXAMPLES = {name: json.loads(text) for name, text in build_examples(ROOT).items(
 PARSERS: Mapping[str, Callable[[str], object]] = {
     "architecture": lambda text: parse_architecture(text.encode()),
     "architecture-2": lambda text: parse_open_architecture(text.encode()),
+    "architecture-4": lambda text: parse_architecture(text.encode()),
     "evaluator": lambda text: parse_evaluator(text.encode()),
     "evaluator-2": lambda text: parse_evaluator(text.encode(), "exact"),
     "metadata": lambda text: parse_metadata(text.encode()),

@@ -7,6 +7,6 @@ arithmetic, and `rewrites` and `complex_numbers` express other operators by thos
 """
 
 from zarathustra.converters.modules.conversion import ConvertedModule, convert_module
-from zarathustra.converters.modules.state import load_weights
+from zarathustra.converters.modules.loading import load_weights
 
 __all__ = ["ConvertedModule", "convert_module", "load_weights"]

@@ -12,7 +12,8 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
 from zarathustra.converters.loading import summarize
-from zarathustra.converters.modules.tracer import BRANCHING, RefusalError, Tracer
+from zarathustra.converters.modules.refusals import BRANCHING, RefusalError
+from zarathustra.converters.modules.tracer import Tracer
 from zarathustra.converters.onnx.origins import quote_source
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -26,7 +27,9 @@ def call_module(module: nn.Module, batch: Sequence[Tensor], *modes: AbstractCont
     try:
         with ExitStack() as stack:
             stack.callback(torch.backends.mha.set_fastpath_enabled, torch.backends.mha.get_fastpath_enabled())
-            torch.backends.mha.set_fastpath_enabled(False)  # it is one opaque operator
+            torch.backends.mha.set_fastpath_enabled(False)  # this and MKL-DNN run whole layers as one opaque operator
+            stack.callback(setattr, torch.backends.mkldnn, "enabled", torch.backends.mkldnn.enabled)
+            torch.backends.mkldnn.enabled = False  # type: ignore[assignment]
             stack.enter_context(torch.set_grad_enabled(True))  # `forward` may differentiate, as for a Hamiltonian
             for mode in modes:
                 stack.enter_context(mode)
@@ -37,7 +40,8 @@ def call_module(module: nn.Module, batch: Sequence[Tensor], *modes: AbstractCont
         shapes = ", ".join(str(list(one.shape)) for one in batch)
         source = quote_source("".join(traceback.format_tb(error.__traceback__)))
         why = f"the module fails on a batch of shape {shapes}{source}: {summarize(error)}"
-        raise Invalid(Reason.BAD_SHAPE, f"{why}. The first axis of each input must be a batch of any size") from error
+        rule = "The first axis of each input is a batch of any size, and no row may depend on the rest of the batch"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. {rule}") from error
     return _list_outputs(returned, len(batch[0]))
 
 
@@ -92,7 +96,7 @@ class WholeCalls(TorchFunctionMode):
             return self._encode_one_hot(*args, **options)
         if func in LEAVES_TORCH and tracer.elements.is_traced(args[0]):
             raise RefusalError(func.__name__, BRANCHING)
-        if func in (torch.lstm, torch.gru):
+        if func in (torch.lstm, torch.gru, torch.rnn_tanh):
             with tracer.paused():
                 if found := tracer.run_converter(func.__name__, args, options):
                     tracer.record(func.__name__, outputs := func(*args), found)

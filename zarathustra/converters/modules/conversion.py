@@ -19,7 +19,7 @@ from zarathustra.converters.graph.builder import (
 )
 from zarathustra.converters.modules.calls import Squeezes, WholeCalls, call_module
 from zarathustra.converters.modules.elements import Elements
-from zarathustra.converters.modules.state import list_tensors, sort_state
+from zarathustra.converters.modules.state import get_float_type, list_tensors, require_initialized, sort_state
 from zarathustra.converters.modules.tracer import Tracer
 from zarathustra.converters.modules.verification import build_test_batch, require_independent_rows, verify
 from zarathustra.converters.torch_utils import copy_module
@@ -78,10 +78,11 @@ def _prepare(module: nn.Module) -> nn.Module:
     """Return a copy on the CPU, in evaluation mode and with at least float32 precision."""
     if not isinstance(module, nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"expected an instance of torch.nn.Module, not a {type(module).__name__}")
+    if any(isinstance(part, torch.jit.ScriptModule) for part in module.modules()):
+        raise Invalid(Reason.BAD_ARGUMENT, "the module is compiled with TorchScript: pass the original one")
     if isinstance(module, nn.DataParallel | nn.parallel.DistributedDataParallel):
         return _prepare(module.module)
-    if any(map(nn.parameter.is_lazy, module.parameters())):
-        raise Invalid(Reason.BAD_SHAPE, "the module has lazy layers: call it on a batch first")
+    require_initialized(module)
     own = copy_module(getattr(module, "_orig_mod", module)).cpu()  # without the wrapper of torch.compile
     own.eval()
     return own.float() if any(one.dtype in (torch.float16, torch.bfloat16) for one in own.parameters()) else own
@@ -94,8 +95,7 @@ def _read_example(example: object, module: nn.Module) -> list[Tensor]:
     if not are_batches or len(given) > MAX_INPUTS or len({len(one) for one in given}) != 1:
         why = f"the example must be a tensor or an array with a row for each sample, or a tuple of up to {MAX_INPUTS}"
         raise Invalid(Reason.BAD_SHAPE, f"{why} with equally many rows. Make an input that all samples share a buffer")
-    largest = max(module.parameters(), key=Tensor.numel, default=torch.zeros(1))
-    return [_cast_batch(one, torch.promote_types(largest.real.dtype, torch.float32)) for one in given]
+    return [_cast_batch(one, get_float_type(module)) for one in given]
 
 
 def _cast_batch(batch: Tensor | Array, floats: torch.dtype) -> Tensor:
@@ -111,7 +111,7 @@ def _cast_batch(batch: Tensor | Array, floats: torch.dtype) -> Tensor:
 def _trace(
     module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor]
 ) -> tuple[Document, dict[str, Array]]:
-    """Run a copy of the module on one sample. Return the architecture's entries for its graph, and the nodes' tensors."""
+    """Run a copy of the module on one sample. Return the architecture's graph, and the nodes' tensors."""
     squeezes = Squeezes()
     call_module(copy_module(module), batch, squeezes)
     squeezes.is_replaying = True

@@ -8,18 +8,24 @@ from typing import Any, Final
 import numpy as np
 from onnx import helper
 
-from zarathustra.converters.graph.arithmetic import affine, linear
+from zarathustra.converters.graph.arithmetic import add, affine, linear
 from zarathustra.converters.graph.builder import Array, Value, apply
 from zarathustra.converters.graph.shaping import concatenate, move_axis, take
 from zarathustra.converters.modules.elements import Operand, apply_stored
 from zarathustra.converters.modules.ops import Table
 from zarathustra.converters.onnx.ops import windows
-from zarathustra.converters.onnx.ops.layers import convert_matrix_product, multiply_matrices, normalize
+from zarathustra.converters.onnx.ops.layers import (
+    convert_layer_norm,
+    convert_matrix_product,
+    multiply_matrices,
+    normalize,
+)
+from zarathustra.converters.onnx.ops.recurrence import SATURATED
 from zarathustra.converters.onnx.registry import Call, Vocabulary
 from zarathustra.formats.ops.operations import MAX_DIMENSION
 from zarathustra.scoring.float32.ops import EPSILON
 
-MAX_IMAGES: Final = 16  # in a sample, if the module folds an axis into the batch; each needs nodes of its own
+MAX_SEQUENCES: Final = 16  # in a sample, if the module folds an axis into the batch; each needs nodes of its own
 RECURRENT_TENSORS: Final = ("weight_ih_l0", "weight_hh_l0", "bias_ih_l0", "bias_hh_l0")
 
 LAYERS: Final = Table()
@@ -40,6 +46,9 @@ def _swap(x: Operand, first: int = -2, second: int = -1) -> Operand:
 
 @converts("mm", "bmm")
 def convert_product(a: Operand, b: Operand) -> Value:
+    if a.shape[-1] > MAX_DIMENSION:
+        halves = np.array_split(range(a.shape[-1]), 2)
+        return add(*(convert_product(a[..., half], b[..., half, :]) for half in halves))
     if (is_used := a.ids.reshape(-1, a.shape[-1]).any(axis=0)).any():  # skips the zeros of a truncated spectrum
         a, b = a[..., is_used], b[..., is_used, :]
     if a.is_stored and (not b.is_stored or a.ids.size > b.ids.size):  # a node can store only the right factor
@@ -57,7 +66,7 @@ def _multiply(a: Operand, b: Operand) -> Value:
 
 @converts("addmm")
 def convert_linear(bias: Operand, x: Operand, weight: Operand, *, beta: float = 1, alpha: float = 1) -> Value | None:
-    is_layer = _are_stored(weight, bias) and len(bias.shape) == alpha == beta == 1
+    is_layer = _are_stored(weight, bias) and len(bias.shape) == alpha == beta == 1 and x.shape[1] <= MAX_DIMENSION
     return linear(x.value, weight.stored.T, bias.stored) if is_layer else None
 
 
@@ -65,7 +74,7 @@ def convert_linear(bias: Operand, x: Operand, weight: Operand, *, beta: float = 
 def convert_convolution(x: Operand, weight: Operand, bias: Operand | None, *settings: Any) -> Value | None:
     stride, padding, dilation, is_transposed, extra, groups = settings
     rank = len(x.shape) - 2
-    if rank > 2 or x.shape[0] > MAX_IMAGES or not _are_stored(weight, bias):
+    if rank > 2 or x.shape[0] > 1 or not _are_stored(weight, bias):
         return None
     options = _describe_window(rank, stride, padding, dilation) | {"group": groups}
     if not is_transposed:
@@ -126,7 +135,7 @@ def convert_batch_norm(x: Operand, *given: Any) -> Value | None:
     *stored, is_training, _, eps = given
     if (
         is_training
-        or eps != EPSILON
+        or np.float32(eps) != EPSILON
         or x.shape[0] > 1
         or len(x.shape) > 4
         or None in stored
@@ -139,12 +148,13 @@ def convert_batch_norm(x: Operand, *given: Any) -> Value | None:
 
 
 @converts("native_layer_norm")
-def convert_layer_norm(
+def convert_native_layer_norm(
     x: Operand, shape: Sequence[int], weight: Operand | None, bias: Operand | None, eps: float
-) -> Value | None:
+) -> list[Value] | None:
     if not _are_stored(weight, bias) or prod(shape) > MAX_DIMENSION:
         return None
-    return normalize(x.value, prod(shape), eps, weight=_get_stored(weight), bias=_get_stored(bias))
+    _, *statistics = convert_layer_norm(x.value, np.ones(()), axis=-len(shape), epsilon=eps)  # for its gradient
+    return [normalize(x.value, prod(shape), eps, weight=_get_stored(weight), bias=_get_stored(bias)), *statistics]
 
 
 @converts("native_group_norm")
@@ -176,15 +186,15 @@ def convert_attention(
     return _swap(query.elements.add_value(y.reshape((length, y.size // length // size, size))), 0, 1)
 
 
-@converts("lstm", "gru")
+@converts("lstm", "gru", "rnn_tanh")
 def convert_recurrence(
     x: Operand, start: Operand | Sequence[Operand], weights: Sequence[Operand], *settings: Any
 ) -> list[Value] | None:
-    """Convert a whole GRU or LSTM. Return its output, its last hidden states, and an LSTM's last cells."""
+    """Convert a whole RNN, GRU or LSTM. Return its output, its last hidden states, and an LSTM's last cells."""
     has_bias, layers, _, _, is_bidirectional, is_batch_first = settings
     count, directions = 4 if has_bias else 2, 1 + is_bidirectional
     sequences = x if is_batch_first else _swap(x, 0, 1)
-    if not _are_stored(*weights) or len(weights) != count * layers * directions or sequences.shape[0] > MAX_IMAGES:
+    if not _are_stored(*weights) or len(weights) != count * layers * directions or sequences.shape[0] > MAX_SEQUENCES:
         return None
     states = x.with_ids(np.stack([one.ids for one in ([start] if isinstance(start, Operand) else start)]))
     outputs, finals = [], []
@@ -207,7 +217,13 @@ def _run_direction(x: Value, start: Operand, weights: Sequence[Operand], *, is_r
     """Return the hidden states of all steps, and the last state as (hidden state and cell, 1, size)."""
     (kinds, size), steps = start.shape, range(x.shape[0])[:: -1 if is_reversed else 1]
     tensors = {name: one.stored for name, one in zip(RECURRENT_TENSORS, weights, strict=False)}
+    if weights[0].shape[0] == size:  # a plain RNN is a GRU whose reset gate is always 1 and whose update gate is 0
+        x = linear(x, tensors["weight_ih_l0"], tensors.get("bias_ih_l0"))
+        recurrent = {"weight_hh_l0": tensors["weight_hh_l0"], "bias_hh_l0": tensors.get("bias_hh_l0", np.zeros(size))}
+        tensors = {name: np.concatenate([np.zeros_like(one)] * 2 + [one]) for name, one in recurrent.items()}
+        tensors["weight_ih_l0"] = np.eye(3 * size, size, -2 * size)
+        tensors["bias_ih_l0"] = np.repeat([SATURATED, -SATURATED, 0], size)
     sources = take(x, steps, 0), *([start.value] if start.ids.any() else [])
     op = "StatefulLSTM" if kinds == 2 else "StatefulGRU"
-    y = apply(op, *sources, tensors=tensors, input_size=x.shape[1], hidden_size=size, bias=len(weights) == 4)
+    y = apply(op, *sources, tensors=tensors, input_size=x.shape[1], hidden_size=size, bias=len(tensors) == 4)
     return take(y, steps, 0), take(y, range(-kinds, 0), 0).reshape((kinds, 1, size))

@@ -13,10 +13,11 @@ from torch import Tensor
 from torch.nn import functional
 
 from zarathustra.converters.graph.builder import require
-from zarathustra.converters.modules.layers import per_axis
+from zarathustra.converters.modules.convolutions import convolve
+from zarathustra.converters.modules.matrices import MATRIX_REWRITES
 from zarathustra.converters.modules.ops import Table
+from zarathustra.converters.modules.refusals import MASKED
 
-MASKED: Final = "the number of selected elements depends on the data. Compute all of them, and use `torch.where`"
 NEUTRAL: Final = {"sum": 0, "mean": 0, "prod": 1, "amax": -inf, "amin": inf}
 RESAMPLING: Final = (
     *(f"upsample_{mode}" for mode in ("linear1d", "bilinear2d", "bicubic2d", "trilinear3d")),
@@ -24,6 +25,7 @@ RESAMPLING: Final = (
 )
 
 REWRITES: Final = Table(
+    MATRIX_REWRITES,
     add=lambda a, b, alpha: a + b * alpha,
     sub=lambda a, b, alpha: a - b * alpha,
     rsqrt=lambda x: x.sqrt().reciprocal(),
@@ -53,6 +55,8 @@ REWRITES: Final = Table(
     logical_or=lambda a, b: a.bool() + b.bool(),
     logical_xor=lambda a, b: a.bool() != b.bool(),
     bitwise_not=lambda x: x == 0 if x.dtype == torch.bool else -1 - x,
+    __lshift__=lambda x, bits: x * 2**bits,
+    __rshift__=lambda x, bits: x // 2**bits,
     any=lambda x, *axes: x.bool().sum(*axes) > 0,
     all=lambda x, *axes: (x == 0).sum(*axes) == 0,
     _is_all_true=torch.all,
@@ -68,6 +72,7 @@ REWRITES: Final = Table(
     mv=lambda matrix, x: matrix @ x[:, None],
     addmm=lambda c, a, b, beta=1, alpha=1: (a @ b) * alpha + (c * beta if beta else 0),
     _cdist_forward=lambda a, b, p, _: torch.linalg.vector_norm(a.unsqueeze(-2) - b.unsqueeze(-3), p, -1),
+    convolution=convolve,
     embedding=lambda table, index, *_: table.index_select(0, index.flatten()),
     scatter=lambda x, dim, index, value, **options: x.scatter(dim, index, x.new_full(index.shape, value), **options),
     scatter_add=lambda x, dim, index, source: x.scatter_reduce(dim, index, source, "sum"),
@@ -78,8 +83,13 @@ rewrites = REWRITES.register
 
 
 def _combine_bits(name: str, a: Tensor, b: Tensor | bool) -> Any:
-    require(torch.result_type(a, b) == torch.bool, "it works only on booleans. Call `.bool()` first, or use `% 2`")
-    return REWRITES[f"logical_{name}"](a, torch.as_tensor(b))
+    combine, other = REWRITES[f"logical_{name}"], torch.as_tensor(b)
+    if torch.result_type(a, b) == torch.bool:
+        return combine(a, other)
+    places = 2 ** torch.arange(25)  # the bits of every integer that float32 holds, in two's complement
+    shifted = [(one[..., None] / places).floor() for one in (a, other)]
+    bits = combine(*(one - 2 * (one / 2).floor() for one in shifted))
+    return (bits[..., :-1] * places[:-1]).sum(-1) - bits[..., -1] * places[-1]
 
 
 REWRITES.update({f"bitwise_{name}": partial(_combine_bits, name) for name in ("and", "or", "xor")})
@@ -92,6 +102,16 @@ def raise_to_computed_power(base: Tensor | float, exponent: Tensor) -> Tensor:
     sign = torch.where(exponent == exponent.round(), 1 - 2 * (exponent % 2), torch.nan)
     y = magnitude * torch.where(x < 0, sign, 1)
     return y if x.is_floating_point() or exponent.is_floating_point() else y.round()
+
+
+@rewrites("lgamma")
+def compute_log_gamma(x: Tensor) -> Tensor:
+    """Evaluate Stirling's series four steps further on, and reflect negative arguments."""
+    positive = torch.where(x < 0, 1 - x, x)
+    z = positive + 4
+    series = (z - 0.5) * z.log() - z + log(2 * pi) / 2 + (1 / 12 - (1 / 360 - 1 / (1260 * z * z)) / (z * z)) / z
+    y = series - (positive[..., None] + torch.arange(4)).log().sum(-1)
+    return torch.where(x < 0, log(pi) - (pi * x).sin().abs().log() - y, y)
 
 
 @rewrites("clamp")
@@ -193,27 +213,6 @@ def reduce_at_indices(x: Tensor, dim: int, index: Tensor, source: Tensor, reduce
 
 
 # --- layers ---
-
-
-@rewrites("convolution")
-def convolve_unfolded(x: Tensor, weight: Tensor, bias: Tensor | None, *settings: Any) -> Tensor:
-    """Compute a convolution as a matrix product with its windows, if it is in 3D or its weights are computed."""
-    *window, is_transposed, extra, groups = settings
-    rank, kernels = x.ndim - 2, weight.unflatten(0, (groups, -1))
-    if is_transposed:
-        kernels = kernels.transpose(1, 2).flip(list(range(-rank, 0)))
-    for axis, sizes in enumerate(zip(*(per_axis(one, rank) for one in (*window, extra)), strict=True), 2):
-        stride, padding, dilation, added = sizes
-        reach = dilation * (weight.shape[axis] - 1)
-        places = torch.arange(1, x.shape[axis] + 1)  # 0 stands for the padding
-        if is_transposed:
-            places = functional.pad(places[:, None], (stride - 1, 0)).flatten()[stride - 1 :]
-            stride, padding = 1, reach - padding
-        places = functional.pad(places, (padding, padding + added)).unfold(0, reach + 1, stride)[:, ::dilation]
-        padded = functional.pad(x, (*[0, 0] * (x.ndim - 1 - axis), 1, 0))
-        x = padded.index_select(axis, places.T.flatten()).unflatten(axis, places.T.shape).movedim(axis, 2).flatten(1, 2)
-    y = (kernels.flatten(2) @ x.flatten(2).unflatten(1, (groups, -1))).flatten(1, 2)
-    return y if bias is None else y + bias[:, None]
 
 
 @rewrites("native_batch_norm")

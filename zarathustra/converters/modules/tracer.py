@@ -3,7 +3,6 @@
 Each operator really runs, so shapes, dtypes and everything that depends only on constants come from torch itself.
 """
 
-import traceback
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import zip_longest
@@ -22,9 +21,17 @@ from zarathustra.converters.modules.complex_numbers import COMPLEX_REWRITES
 from zarathustra.converters.modules.elements import Elements, Operand
 from zarathustra.converters.modules.layers import LAYERS
 from zarathustra.converters.modules.ops import OPS
-from zarathustra.converters.modules.rewrites import MASKED, REWRITES
+from zarathustra.converters.modules.refusals import (
+    ADVICE,
+    BRANCHING,
+    MASKED,
+    RANDOM,
+    READS_VALUES,
+    RefusalError,
+    is_checking,
+)
+from zarathustra.converters.modules.rewrites import REWRITES
 from zarathustra.converters.onnx.interpreter import MALFORMED
-from zarathustra.converters.onnx.origins import quote_source
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.state_dicts import to_real_array
@@ -40,17 +47,6 @@ MOVES: Final[Mapping[str, tuple[int, ...]]] = {
     **dict.fromkeys(("index_put", "masked_scatter"), (0, 2)),
     **dict.fromkeys(("scatter", "index_copy", "index_fill"), (0, 3)),
 }
-RANDOM: Final = "it is random in evaluation mode. Guard it with `if self.training:`, or take the noise as an input"
-BRANCHING: Final = (
-    "it turns a tensor that depends on the inputs or weights into a Python or NumPy value. Keep it a tensor, replace "
-    "`if` with `torch.where`, and give loops a fixed number of steps"
-)
-ADVICE: Final = {  # by a part of the operator's name
-    "linalg": "the engine has no matrix factorizations. Use a closed formula or a fixed number of iterations",
-    "pack_padded": "run the layer on the padded batch instead, and take its output at `lengths - 1`",
-    "": "the engine has no such op. Write it with elementary functions, or move this step into the evaluator",
-}
-READS_VALUES: Final = ("_local_scalar_dense", "equal", "allclose")
 
 Operator = Any  # torch has no public type for them
 Options = Mapping[str, Any]
@@ -102,7 +98,7 @@ class Tracer(TorchDispatchMode):
         if any(map(self.elements.has_ids, outputs)):  # a view
             require(func != torch.ops.aten.view.dtype, "the bits of a number cannot be reinterpreted")
         elif any(map(self.elements.is_traced, given)) and not (name.endswith("_like") or name.startswith("new_")):
-            require(name not in READS_VALUES or _is_assertion(), BRANCHING)
+            require(name not in READS_VALUES or is_checking(), BRANCHING)
             if outputs:
                 self.record(name, outputs, self._convert(func, tree_map_only(Tensor, _densify, args), kwargs, outputs))
         return result
@@ -187,15 +183,6 @@ class Tracer(TorchDispatchMode):
             self.elements.set_ids(output, ids)
 
 
-class RefusalError(Invalid):
-    """A call that cannot be converted. The message quotes the line of the owner's code that is running."""
-
-    def __init__(self, name: str, why: str) -> None:
-        call = "a call" if name in READS_VALUES else name.strip("_")
-        super().__init__(Reason.UNKNOWN_OP, f"cannot convert {call}{_quote_current_line()}: {why}")
-        self.why = why
-
-
 def _run(func: Operator, args: Sequence[Any], kwargs: Options) -> Any:
     if torch.Tag.nondeterministic_seeded not in func.tags:
         return func(*args, **kwargs)
@@ -214,19 +201,3 @@ def _list_tensors(*nested: Any) -> list[Tensor]:
 
 def _densify(tensor: Tensor) -> Tensor:
     return tensor if tensor.layout == torch.strided else tensor.to_dense()
-
-
-def _list_module_frames() -> list[traceback.FrameSummary]:
-    """Return the stack from the call of the module on."""
-    frames = traceback.extract_stack()
-    return frames[max(at for at, frame in enumerate(frames) if frame.name == "call_module") :]
-
-
-def _quote_current_line() -> str:
-    return quote_source("".join(traceback.format_list(_list_module_frames())))
-
-
-def _is_assertion() -> bool:
-    """Return whether a value is read only to check it, by an `assert` or by `torch.distributions`."""
-    is_validating = any(frame.filename == torch.distributions.distribution.__file__ for frame in _list_module_frames())
-    return is_validating or _quote_current_line().startswith(" in `assert ")

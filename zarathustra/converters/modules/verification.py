@@ -10,7 +10,7 @@ from torch import Tensor, nn
 
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.modules.calls import call_module
-from zarathustra.converters.modules.state import perturb
+from zarathustra.converters.modules.state import get_float_type, perturb
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -20,7 +20,7 @@ from zarathustra.formats.parameters import parse_model
 from zarathustra.scoring.float32.graph import Graph
 
 ROWS: Final = 7  # from the example, and as many variations of them
-# An output may be off by these fractions of its range over the rows and of the largest output. Since some modules
+# An output may be off by these fractions of its range over the rows and of its largest element. Since some modules
 # amplify rounding errors, it may also be off by as much as JITTER in the weights changes it.
 TOLERANCE: Final = 5e-4
 ROUNDING: Final = 1e-5
@@ -63,7 +63,7 @@ def require_independent_rows(module: nn.Module, batch: Sequence[Tensor]) -> None
     expected, limits = _compute_reference(module, batch)
     used = copy_module(module)
     call_module(used, batch)
-    _require_close(_run(used, batch), expected, limits, UNREPEATABLE)
+    _require_close(_run(used, batch), expected, ROUNDING * np.abs(np.nan_to_num(expected)).max(axis=0), UNREPEATABLE)
     rows = [-1, 1, -2]
     found = _run(copy_module(module), [one[rows] for one in batch])
     _require_close(found, expected[rows], limits, MIXES_ROWS)
@@ -71,41 +71,68 @@ def require_independent_rows(module: nn.Module, batch: Sequence[Tensor]) -> None
 
 def verify(module: nn.Module, batch: Sequence[Tensor], architecture: Architecture, base: bytes) -> None:
     """Raise Invalid unless the engine agrees with the module, also for other weights, since zeros hide errors."""
-    samples = {
-        item.id: one.double().numpy().reshape(-1, *item.shape)
-        for item, one in zip(architecture.inputs, batch, strict=True)
-    }
     changed = perturb(module, [one.name for one in architecture.weights], 0.1)
     for one, when in ((module, ""), (changed, " once its weights change")):
-        graph = Graph(
-            architecture, parse_model(architecture, base, encode_weights(one.state_dict(), architecture, base))
-        )
-        outputs = graph.compute(samples)
-        found = np.hstack([outputs[name].reshape(len(batch[0]), -1) for name in architecture.outputs])
+        found = _run_engine(architecture, encode_weights(one.state_dict(), architecture, base), base, batch)
         _require_close(found, *_compute_reference(one, batch), DIFFERS.format(when))
 
 
+def differs_from_project(module: nn.Module, architecture: Architecture, weights: bytes, base: bytes) -> bool:
+    """Return whether a module disagrees with the engine on random inputs. A module that rejects them does not."""
+    with torch.random.fork_rng(devices=[]), suppress(Invalid):
+        torch.default_generator.manual_seed(0)
+        dtypes = {"float32": get_float_type(module), "int64": torch.int64, "bool": torch.bool}
+        batch = [torch.rand(ROWS, *one.shape).to(dtypes[one.dtype]) for one in architecture.takes]
+        own = copy_module(module).cpu()
+        own.eval()
+        expected, limits = _compute_reference(own, batch)
+        found = _run_engine(architecture, weights, base, batch)
+        return found.shape != expected.shape or bool(_find_errors(found, expected, limits).any())
+    return False
+
+
+def _run_engine(architecture: Architecture, weights: bytes, base: bytes, batch: Sequence[Tensor]) -> Array:
+    pairs = zip(architecture.inputs, batch, strict=True)
+    samples = {item.id: one.double().numpy().reshape(-1, *item.shape) for item, one in pairs}
+    outputs = Graph(architecture, parse_model(architecture, base, weights)).compute(samples)
+    return np.hstack([outputs[name].reshape(len(batch[0]), -1) for name in architecture.outputs])
+
+
 def _run(module: nn.Module, batch: Sequence[Tensor]) -> Array:
+    return _join(call_module(module, batch))
+
+
+def _join(outputs: Sequence[Tensor]) -> Array:
     """Return all outputs side by side, with a row for each sample."""
-    return np.hstack([one.double().reshape(len(one), -1).numpy() for one in call_module(module, batch)])
+    return np.hstack([one.double().reshape(len(one), -1).numpy() for one in outputs])
 
 
 def _compute_reference(module: nn.Module, batch: Sequence[Tensor]) -> tuple[Array, Array]:
     """Return a module's outputs, and the error that each may have."""
-    expected = _run(copy_module(module), batch)
+    outputs = call_module(copy_module(module), batch)
+    expected = _join(outputs)
     if not np.isfinite(expected).all(axis=1).any():
         why = "the module returns NaN or infinity, which operators reject. Pass a realistic example, and mask with -1e9"
         raise Invalid(Reason.NOT_FINITE, why)
-    jittered = _run(perturb(module, [name for name, _ in module.named_parameters()], JITTER), batch)
+    jittered = _run(
+        perturb(module, [name for name, one in module.named_parameters() if one.requires_grad], JITTER), batch
+    )
     finite, other = (np.where(np.isfinite(one), one, 0) for one in (expected, jittered))
+    largest = np.hstack(
+        [np.full(one[0].numel(), one.double().nan_to_num(0, 0, 0).abs().max().item()) for one in outputs]
+    )
     sensitivity = np.abs(finite - other).max(axis=0)
-    return expected, TOLERANCE * np.ptp(finite, axis=0) + ROUNDING * np.abs(finite).max() + sensitivity
+    return expected, TOLERANCE * np.ptp(finite, axis=0) + ROUNDING * largest + sensitivity
 
 
 def _require_close(found: Array, expected: Array, limits: Array, why: str) -> None:
     if found.shape != expected.shape:
         raise Invalid(Reason.BAD_SHAPE, why)
-    with np.errstate(invalid="ignore"):
-        is_wrong = np.isfinite(expected).all(axis=1, keepdims=True) & ~(np.abs(found - expected) <= limits)
-    if is_wrong.any():
+    if (is_wrong := _find_errors(found, expected, limits)).any():
         raise Invalid(Reason.BAD_SHAPE, why, found=f"{found[is_wrong][0]:.6g}", expected=f"{expected[is_wrong][0]:.6g}")
+
+
+def _find_errors(found: Array, expected: Array, limits: Array) -> Array:
+    """Return which outputs are wrong. A row for which the module is not finite is outside of its domain."""
+    with np.errstate(invalid="ignore"):
+        return np.asarray(np.isfinite(expected).all(axis=1, keepdims=True) & ~(np.abs(found - expected) <= limits))

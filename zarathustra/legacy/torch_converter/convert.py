@@ -9,6 +9,7 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import wraps
 from math import prod
+from textwrap import shorten
 from typing import Any, ParamSpec, TypeVar
 
 import numpy as np
@@ -33,6 +34,14 @@ from zarathustra.store.unixfs import compute_cid
 
 ADVICE = "use a smaller model, smaller inputs (fewer pixels or tokens), or the engine float32-large"
 DEFAULT_ENGINE_WARNING = 'defaults to the legacy engine "exact": pass engine="float32" for a new project'
+CONSTANTS_WARNING = (
+    "constants or frozen tensors of the module become weights that contributors can change (nodes: {}). "
+    "`zarathustra.create_continuous` keeps them fixed"
+)
+SHAPES_WARNING = (
+    "the module returns samples of the shapes {}, but an evaluator will get {}, so its arithmetic may broadcast. "
+    "`zarathustra.create_continuous` keeps the module's shapes"
+)
 
 Document = dict[str, Any]  # an architecture as JSON
 P = ParamSpec("P")
@@ -58,13 +67,16 @@ def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engin
     `example` is a batch of its input, or a tuple with one batch for each input. Only the first sample is traced. The
     module is not changed. Pass `engine="float32"` for a new project, or "float32-large" for a larger model, which fewer
     operators support. Without `engine`, it warns and uses the legacy engine "exact". With that engine, it also warns if
-    columns of the example would be rounded to zero.
+    columns of the example would be rounded to zero. It warns if constants become weights or an output changes its
+    shape; `create_continuous` does neither, and converts many more modules.
 
     Raises Invalid(UNKNOWN_OP) for an unsupported op, naming it and its submodule, and Invalid(TOO_EXPENSIVE) if a limit
     is exceeded. Raises Invalid(BAD_SHAPE) if the engine does not reproduce the module's outputs, and Invalid if the
     resulting architecture breaks another rule of the format.
     """
-    converted, architecture, _ = _convert(module, example, engine)
+    converted, architecture, trained = _convert(module, example, engine)
+    if constant := sorted(set(map(_get_node, converted.architecture.tensors)) - trained):
+        warnings.warn(CONSTANTS_WARNING.format(shorten(", ".join(constant), 80)), stacklevel=3)
     parameters = save_parameters(converted)
     parse_trained(converted.architecture, parameters)  # applies the operators' limits
     return architecture, parameters
@@ -111,12 +123,15 @@ def _convert(
         # A second trace with perturbed weights exposes errors that zeros would hide, and finds the trainable nodes.
         _perturb(original)
         other_document, other_tensors = _trace(original, examples, engine)
+        returned = tuple(tuple(one.shape[1:]) for one in flatten_outputs(original(*examples)))
     if other_document != document:
         raise Invalid(Reason.UNKNOWN_OP, "the control flow must not depend on the values of trainable parameters")
 
     ids = choose_ids(_parse(document), other_tensors, original)
     architecture = json.dumps(_rename(document, ids)).encode()
     converted = build_module(architecture).eval()
+    if returned != converted.architecture.output_shapes:
+        warnings.warn(SHAPES_WARNING.format(list(returned), list(converted.architecture.output_shapes)), stacklevel=4)
     load_tensors(converted, {ids[_get_node(name)] + name[name.index(".") :]: one for name, one in tensors.items()})
     changed = (name for name, values in tensors.items() if not np.array_equal(values, other_tensors[name]))
     return converted, architecture, frozenset(ids[_get_node(name)] for name in changed)

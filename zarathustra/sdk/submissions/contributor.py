@@ -46,7 +46,6 @@ from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.uploads import find_competition_uploads, find_project_uploads, validate_upload
-from zarathustra.sdk.submissions.converting import fetch_architecture
 from zarathustra.sdk.submissions.retrying import retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
@@ -81,7 +80,10 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
 
 async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: bytes) -> bytes:
     """Return the weights under the architecture's tensor names. Raises Invalid if operators would reject them."""
-    return fit_submission(parameters, await fetch_architecture(reader, project_id))
+    spec = await fetch_spec(reader, project_id, "architecture")
+    has_fixed_state = not spec.has_open_architecture and spec.fixed_architecture.fixed
+    base = await fetch_referenced_file(reader, spec.get_file("architecture")) if has_fixed_state else b""
+    return fit_submission(parameters, spec.architecture, base)
 
 
 async def prepare_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> Cid:

@@ -1,6 +1,7 @@
 """Research modules go through conversion, training in both classes, the operators' engine, and back."""
 
 import numpy as np
+import onnxruntime
 import pytest
 import torch
 from torch.utils._pytree import tree_leaves
@@ -11,6 +12,7 @@ from zarathustra.converters.modules import convert_module, load_weights
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.model_file import read_model
+from zarathustra.kinds.export import export_model
 from zarathustra.scoring.engines import build_graph
 
 
@@ -35,6 +37,14 @@ def assert_operators_agree(module, batch, architecture, weights, base):
         np.testing.assert_allclose(ours.reshape(-1, *shape), theirs.detach().double().numpy(), 1e-4, 1e-4, strict=True)
 
 
+def assert_onnx_agrees(module, batch, architecture, weights, base):
+    session = onnxruntime.InferenceSession(export_model(*read_model(architecture, weights, base), None))
+    inputs = [(x.float() if x.is_floating_point() else x).numpy() for x in batch]
+    found = session.run(None, {item.id: x for item, x in zip(architecture.inputs, inputs, strict=True)})
+    torch.testing.assert_close(list(map(torch.tensor, found)), tree_leaves(module(*batch)), rtol=1e-4, atol=1e-4)
+
+
+@pytest.mark.filterwarnings("error:the module has")
 @pytest.mark.parametrize("name", MODULES)
 def test_module_is_trained_in_both_classes_and_loaded_back(name):
     original, example = MODULES[name]()
@@ -53,6 +63,7 @@ def test_module_is_trained_in_both_classes_and_loaded_back(name):
     equivalent = train(to_torch(raw, second, base), batch)
     third = encode_weights(equivalent.state_dict(), architecture, base)
     load_weights(original, raw, third, base)
+    assert_onnx_agrees(equivalent, batch, architecture, third, base)
     assert len({weights, second, third}) == 3
     assert_operators_agree(equivalent, batch, architecture, third, base)
     assert_operators_agree(original, batch, architecture, third, base)

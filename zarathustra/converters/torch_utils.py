@@ -13,8 +13,8 @@ from zarathustra.core.reasons import Reason
 
 def copy_module(module: nn.Module) -> nn.Module:
     """Return a deep copy, even of a module that holds computed tensors, as `weight_norm` or a stored state does."""
-    held = tree_leaves([vars(part) for part in module.modules()])
-    computed = {id(one): one.detach().clone() for one in held if isinstance(one, Tensor) and not one.is_leaf}
+    held = [one for one in tree_leaves([vars(part) for part in module.modules()]) if isinstance(one, Tensor)]
+    computed = {id(one): one.detach().clone() for one in held if not one.is_leaf or one.is_sparse_csr}
     try:
         return copy.deepcopy(module, computed)
     except Exception as error:  # the user's attributes may raise anything

@@ -143,7 +143,7 @@ def name_tensors(module: GraphModule) -> dict[str, Tensor]:
     if weights := module.architecture.weights:
         state = module.state_dict(keep_vars=True)
         return {
-            one.name: torch.view_as_real(state[one.name]) if one.is_complex else torch.atleast_1d(state[one.name])
+            one.name: torch.view_as_real(state[one.name]) if one.is_complex else state[one.name].view(one.stored_shape)
             for one in weights
         }
     named: dict[str, Tensor] = {}

@@ -166,7 +166,7 @@ def write_model(outputs: Mapping[str, Value]) -> bytes:
     return encode_model(nodes, list(outputs), tensors)
 
 
-def serialize_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str], dict[str, Array]]:
+def serialize_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, Any]], list[str], dict[str, Array]]:
     """Serialize a graph: return its nodes as JSON, the ids of the output nodes `ends`, and its tensors.
 
     Equal nodes are merged, and equal tensors are stored once.

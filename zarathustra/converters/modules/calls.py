@@ -73,7 +73,7 @@ class Squeezes(TorchFunctionMode):
     ) -> Any:
         if func not in (torch.squeeze, Tensor.squeeze, Tensor.squeeze_) or not args:
             return func(*args, **kwargs or {})
-        x, *dims = (*args, *(kwargs or {}).values())
+        x, *dims = *args, *dict(kwargs or {}).values()
         frame: Any = inspect.currentframe()
         recorded = self._axes[frame.f_back.f_code, frame.f_back.f_lineno]  # by line, as it may loop over samples
         if not self.is_replaying:

@@ -90,7 +90,7 @@ def _prepare(module: nn.Module) -> nn.Module:
 
 def _read_example(example: object, module: nn.Module) -> list[Tensor]:
     """Return the example's batches as bool, int64 or the module's floating-point type."""
-    given = list(example) if isinstance(example, tuple) else [example]
+    given: list[Any] = list(example) if isinstance(example, tuple) else [example]
     are_batches = all(isinstance(one, Tensor | np.ndarray) and one.ndim and all(one.shape) for one in given)
     if not are_batches or len(given) > MAX_INPUTS or len({len(one) for one in given}) != 1:
         why = f"the example must be a tensor or an array with a row for each sample, or a tuple of up to {MAX_INPUTS}"
@@ -140,7 +140,6 @@ def _number(letter: str, tensors: Sequence[Tensor]) -> dict[str, Tensor]:
 
 
 def _serialize(outputs: Mapping[str, Value]) -> tuple[list[Document], dict[str, Array]]:
-    nodes: list[Document]
     nodes, ids, tensors = serialize_nodes([one.node for one in outputs.values()])
     for node in nodes:  # without defaults, the largest graph fits in the file
         kinds = MODULE_OPERATIONS[node["op"]].arguments

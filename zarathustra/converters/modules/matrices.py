@@ -51,6 +51,11 @@ def _factor_cholesky(matrix: Tensor, *, upper: bool = False, **_: bool) -> tuple
     return lower.mT if upper else lower, (~(lower[..., -1, -1] > 0)).int()
 
 
+def _solve_cholesky(b: Tensor, factor: Tensor, upper: bool = False) -> Tensor:
+    inverse: Tensor = torch.linalg.inv_ex((factor.mT if upper else factor).tril())[0]
+    return inverse.mT @ (inverse @ b)
+
+
 def _compute_log_determinant(matrix: Tensor) -> tuple[Tensor, Tensor]:
     factors = _eliminate(matrix)[1]
     return factors.sign().prod(-1), factors.abs().log().sum(-1)
@@ -68,6 +73,7 @@ def _exponentiate(matrix: Tensor) -> Tensor:
 
 MATRIX_REWRITES: Final = Table(
     linalg_matrix_exp=_exponentiate,
+    cholesky_solve=_solve_cholesky,
     linalg_inv_ex=lambda matrix, **_: _eliminate(matrix)[0],
     linalg_solve_triangular=_solve_triangular,
     linalg_cholesky_ex=_factor_cholesky,

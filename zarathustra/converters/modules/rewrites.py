@@ -15,7 +15,7 @@ from torch.nn import functional
 from zarathustra.converters.graph.builder import require
 from zarathustra.converters.modules.convolutions import convolve
 from zarathustra.converters.modules.matrices import MATRIX_REWRITES
-from zarathustra.converters.modules.ops import Table
+from zarathustra.converters.modules.ops import Function, Table
 from zarathustra.converters.modules.refusals import MASKED
 
 NEUTRAL: Final = {"sum": 0, "mean": 0, "prod": 1, "amax": -inf, "amin": inf}
@@ -121,9 +121,7 @@ def clamp_to_tensors(x: Tensor, low: Tensor | None = None, high: Tensor | None =
 
 
 @rewrites("var")
-def compute_variance(
-    x: Tensor, dim: Sequence[int] | None = None, *, correction: float | None = None, **_: bool
-) -> Tensor:
+def compute_variance(x: Tensor, dim: list[int] | None = None, *, correction: float | None = None, **_: bool) -> Tensor:
     y = (x - x.mean(dim, keepdim=True)).square().mean(dim)
     count = torch.tensor(x.numel() / y.numel())
     return y * (count / (count - (1 if correction is None else correction)))
@@ -136,12 +134,19 @@ def locate_maximum(x: Tensor, dim: int | None = None, *_: bool) -> Tensor:
     return size - ((rows == rows.amax(-1, keepdim=True)) * torch.arange(size, 0, -1)).amax(-1)
 
 
-@rewrites("cumprod")
-def multiply_cumulatively(x: Tensor, dim: int, **_: object) -> Tensor:
+def _accumulate(combine: Function, neutral: float, x: Tensor, dim: int, **_: object) -> Tensor:
+    """Compute a running product or extremum in a logarithmic number of steps."""
     y = x.movedim(dim, -1)
     for power in range((y.shape[-1] - 1).bit_length()):
-        y = y * functional.pad(y, (2**power, -(2**power)), value=1)
+        y = combine(y, functional.pad(y, (2**power, -(2**power)), value=neutral))
     return y.movedim(-1, dim)
+
+
+REWRITES.update(
+    cumprod=partial(_accumulate, torch.mul, 1),
+    cummax=partial(_accumulate, torch.maximum, -inf),
+    cummin=partial(_accumulate, torch.minimum, inf),
+)
 
 
 @rewrites("searchsorted")
@@ -178,7 +183,7 @@ def write_at_indices(
         return torch.where(last.reshape(*last.shape, *[1] * rest), values, x)
     places = torch.ops.aten.index(torch.arange(x.numel()).reshape(x.shape), indices)
     write = torch.index_add if accumulate else torch.scatter
-    return write(x.flatten(), 0, places.flatten(), torch.broadcast_tensors(values, places)[0].flatten())
+    return write(x.flatten(), 0, places.flatten(), (values + torch.zeros_like(places, dtype=x.dtype)).flatten())
 
 
 @rewrites("index_add")
@@ -255,7 +260,7 @@ def pool_adaptively(x: Tensor, counts: Sequence[int]) -> Tensor:
         bounds = torch.arange(count + 1)[:, None] * x.shape[axis]
         first, last = bounds[:-1] // count, (bounds[1:] - 1) // count
         places = last.minimum(first + torch.arange(int((last - first).max()) + 1))
-        x = x.index_select(axis, places.flatten()).unflatten(axis, places.shape).amax(axis + 1)
+        x = torch.unflatten(x.index_select(axis, places.flatten()), axis, places.shape).amax(axis + 1)
     return x
 
 

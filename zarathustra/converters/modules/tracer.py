@@ -115,7 +115,7 @@ class Tracer(TorchDispatchMode):
     def _convert(self, func: Operator, args: Sequence[Any], kwargs: Options, outputs: Sequence[Tensor]) -> Any:
         """Return an operator's results as graph values, operands, traced tensors or ids."""
         name = _get_name(func)
-        if func.namespace == "prims" or func._can_decompose():
+        if func.namespace == "prims" or _is_composite(func):
             return self._decompose(func, args, kwargs)
         if self._is_move(name, args, kwargs):
             return self._move(func, args, kwargs)
@@ -140,7 +140,7 @@ class Tracer(TorchDispatchMode):
         """Trace torch's own definition of an operator. A primitive is defined by the operator that calls it."""
         is_primitive = func.namespace == "prims"
         definition: Any = func.impl_aten if is_primitive else decomposition_table.get(func)
-        if func._can_decompose():
+        if _is_composite(func):
             definition = func.decompose
         is_circular = is_primitive and func in self._decomposing
         require(definition and not is_circular, next(why for part, why in ADVICE.items() if part in _get_name(func)))
@@ -191,12 +191,17 @@ def _run(func: Operator, args: Sequence[Any], kwargs: Options) -> Any:
     return result
 
 
+def _is_composite(func: Operator) -> bool:
+    """Return whether torch implements an operator by calling others."""
+    return torch._C._dispatch_has_kernel_for_dispatch_key(func.name(), "CompositeImplicitAutograd")
+
+
 def _get_name(func: Operator) -> str:
     return str(func.overloadpacket.__name__)
 
 
 def _list_tensors(*nested: Any) -> list[Tensor]:
-    return [one for one in tree_leaves(nested) if isinstance(one, Tensor)]
+    return [one for one in tree_leaves(nested) if isinstance(one, Tensor) and not one.is_meta]
 
 
 def _densify(tensor: Tensor) -> Tensor:

@@ -105,6 +105,12 @@ IDIOMS = {
     "mean by segment": lambda x: x.scatter_reduce(2, INDEX[:, None].expand_as(x), x.exp(), "mean", include_self=False),
     "table": lambda x: torch.arange(5.0).exp()[torch.bucketize(x, torch.linspace(-1, 1, 4))],
     "complex": lambda x: (1j * x).exp() * spectrum(x).conj() / (2 + spectrum(x) ** 2) - spectrum(x).mean(1, True),
+    "complex functions": lambda x: (
+        spectrum(x / 4).tanh() + spectrum(x).sin() * spectrum(x).cos().log() + spectrum(x).sqrt()
+    ),
+    "running extrema": lambda x: x.cummax(2)[0] + x.cummin(3)[0],
+    "cholesky_solve": lambda x: x.cholesky_solve(x[..., :4].tril(-1) + 3 * torch.eye(4)),
+    "hessian": lambda x: torch.vmap(torch.func.hessian(lambda v: (2 * v).cumsum(0).tanh().sum()))(x[:, 0, 0]),
     "polar": lambda x: torch.polar(spectrum(x).abs().tanh(), 2 * spectrum(x).angle()),
     "complex product": lambda x: F.pad(spectrum(x).mH @ x.to(torch.cfloat), (0, 1)),
     "spectral derivative": lambda x: fft.ifft(1j * fft.fftfreq(6) * fft.fft(x)).real,

@@ -44,6 +44,23 @@ def assert_onnx_agrees(module, batch, architecture, weights, base):
     torch.testing.assert_close(list(map(torch.tensor, found)), tree_leaves(module(*batch)), rtol=1e-4, atol=1e-4)
 
 
+@pytest.mark.parametrize(
+    ("name", "ops"),
+    [
+        ("u_net", {"BatchNorm2d", "GroupNorm", "ConvTranspose2d"}),
+        ("tied_transformer", {"Attention", "LayerNorm"}),
+        ("recurrent", {"StatefulGRU", "StatefulLSTM"}),
+        ("fno_1d", {"Conv1d"}),
+        ("stencil", {"Linear"}),
+    ],
+)
+def test_layers_store_their_weights_in_the_engines_fast_ops(name, ops):
+    found = {node.op for node in parse_architecture(convert_module(*MODULES[name]()).architecture).nodes}
+
+    assert ops <= found
+    assert "MatMul" not in found
+
+
 @pytest.mark.filterwarnings("error:the module has")
 @pytest.mark.parametrize("name", MODULES)
 def test_module_is_trained_in_both_classes_and_loaded_back(name):

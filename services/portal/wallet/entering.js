@@ -3,7 +3,7 @@
 import { explain } from "./chain.js";
 import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
 import { connectRelayers, Leaver } from "./leaving.js";
-import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
+import { computeCid, validateModelFile, validateParameters, validateStateDict } from "./parameters.js";
 import { preparePayee } from "./payee.js";
 import { prepareValue, send } from "./payments.js";
 import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
@@ -101,6 +101,7 @@ async function readModel(dialog, { project, model }) {
   }
   const content = await readBytes(model);
   if (expected.ops.length) validateModelFile(content, expected.ops);
+  else if (expected.is_state_dict) validateStateDict(content, expected.tensors);
   else validateParameters(content, expected.tensors);
   return { content, cid: computeCid(content) };
 }

@@ -12,7 +12,7 @@ import * as submissions from "./submissions.js";
 import { hasStorage } from "./tickets.js";
 import { UploadForm } from "./upload_form.js";
 
-export { computeCid, validateModelFile, validateParameters } from "./parameters.js"; // tests compare them with Python's
+export { computeCid, validateModelFile, validateParameters, validateStateDict } from "./parameters.js"; // for tests
 
 const ACTIONS = {
   connect: async () => undefined,

@@ -6,6 +6,7 @@ const ITEM_BYTES = { F32: 4, F16: 2, BF16: 2 };
 const LENGTH_BYTES = 8; // the size of the field that holds the header's length
 const MAX_HEADER_BYTES = 1 << 20;
 const MAX_MAGNITUDE = 1000;
+const MAX_FLOAT32 = 3.4028234663852886e38;
 const chunkDigests = new WeakMap(); // hashing a large model takes seconds
 export const CHUNK_BYTES = 1 << 18;
 const LINKS_PER_NODE = 174;
@@ -14,7 +15,7 @@ const DAG_PB = 0x70;
 const BASE32 = "abcdefghijklmnopqrstuvwxyz234567";
 
 // Throw unless `file` has exactly the `expected` tensors and shapes, with all values in the allowed range.
-export function validateParameters(file, expected) {
+export function validateParameters(file, expected, highest = MAX_MAGNITUDE) {
   const { header, data } = split(file);
   const metadata = header.__metadata__ ?? {};
   delete header.__metadata__;
@@ -29,7 +30,16 @@ export function validateParameters(file, expected) {
   }
   const ranges = Object.entries(header).map(([name, entry]) => readRange(name, entry, expected[name]));
   validateTiling(ranges, data.length);
-  for (const range of ranges) validateValues(data, range);
+  for (const range of ranges) validateValues(data, range, highest);
+}
+
+// The same for the weights of an owner's module (architecture/4), which may have any finite value.
+export function validateStateDict(file, expected) {
+  try {
+    validateParameters(file, expected, MAX_FLOAT32);
+  } catch (error) {
+    throw new Error(`${error.message} To convert a checkpoint, run \`submission dry-run --save\`.`);
+  }
 }
 
 // Throw unless `file` carries a graph of the allowed `ops`. Shapes, work and tensors are left to `submission dry-run`.
@@ -81,13 +91,13 @@ function validateTiling(ranges, length) {
   if (end !== length) throw new Error("The file is truncated, or has extra bytes after its tensors.");
 }
 
-function validateValues(data, { name, dtype, start, end }) {
+function validateValues(data, { name, dtype, start, end }, highest) {
   const bytes = new DataView(data.buffer, data.byteOffset + start, end - start);
-  const lowest = name.endsWith(".running_var") ? 0 : -MAX_MAGNITUDE;
+  const lowest = name.split(".").at(-1) === "running_var" ? 0 : -highest;
   for (let offset = 0; offset < bytes.byteLength; offset += ITEM_BYTES[dtype]) {
     const value = READERS[dtype](bytes, offset);
-    if (!(value >= lowest && value <= MAX_MAGNITUDE)) {
-      throw new Error(`${name} contains ${value}, but values must be between ${lowest} and ${MAX_MAGNITUDE}.`);
+    if (!(value >= lowest && value <= highest)) {
+      throw new Error(`${name} contains ${value}, but values must be between ${lowest} and ${highest}.`);
     }
   }
 }

@@ -124,9 +124,9 @@ def build_files() -> list[File]:
     return [File(content, is_taken(content, expected)) for content in files]
 
 
-def is_taken(content: bytes, expected: Mapping[str, TensorSpec]) -> bool:
+def is_taken(content: bytes, expected: Mapping[str, TensorSpec], **limits: float) -> bool:
     try:
-        parse_parameters(content, expected)
+        parse_parameters(content, expected, **limits)
     except Invalid:
         return False
     return True
@@ -145,6 +145,9 @@ async def test_browser_validates_files_and_computes_cids_as_operators_do(tmp_pat
         for file in files:
             judged = await script.evaluate(JUDGE, [b64encode(file.content).decode(), shapes])
             assert judged == file.is_taken, file.content[:200]
+            judge = JUDGE.replace("validateParameters", "validateStateDict")
+            judged = await script.evaluate(judge, [b64encode(file.content).decode(), shapes])
+            assert judged == is_taken(file.content, parse_architecture(SQUARE).tensors, max_magnitude=np.inf)
         for length in (0, 1, 262_144, 262_145, 175 * 262_144):
             named = await script.evaluate(
                 "(script, length) => script.computeCid(new Uint8Array(length).fill(7))", length

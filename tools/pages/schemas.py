@@ -343,6 +343,10 @@ def build_metadata() -> Schema:
             "dropBox": drop_box | {"description": "the upload service for users without an IPFS node"},
             "baselineScore": score | {"description": "the host's estimate of the baseline's score, in millionths"},
             "margin": score | {"description": "the host's estimate of the gain that luck can explain, in millionths"},
+            "rawOutputs": {
+                "type": "boolean",
+                "description": "whether a model for a Python evaluator is converted with its final sigmoid or softmax",
+            },
             "countsBest": {
                 "type": "boolean",
                 "description": "whether an account's best public score counts by default",

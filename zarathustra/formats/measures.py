@@ -4,7 +4,7 @@ On chain, a score is an integer in millionths and higher is always better, so lo
 """
 
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from math import floor, log10
 from typing import Final
@@ -62,8 +62,8 @@ class Measure:
     test_rows: int | None = None
     is_plain_gain: bool = False  # every improvement counts, without a margin for luck
     is_predictions: bool = False  # entries are files of predictions, and the training rows have dummy targets
-    offset: float = 0.0
-    is_best_assumed: bool = False  # `best` is only what the owner expects of a perfect model
+    offset: float = field(default=0.0, repr=False)
+    is_best_assumed: bool = field(default=False, repr=False)  # a model may beat `best`, which is the owner's goal
 
     @property
     def entry(self) -> EntryTraits:

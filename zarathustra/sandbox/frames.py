@@ -11,6 +11,7 @@ The parent treats every response as untrusted, because a malicious model or prog
 import io
 import json
 import os
+import select
 import struct
 from collections.abc import Mapping
 
@@ -33,8 +34,16 @@ def write_answer(descriptor: int, body: bytes) -> None:
 
 def read_answer(descriptor: int) -> bytes:
     """In the sandboxed process, read the parent's response to a request. Exits if the socket is closed."""
+    wait_for_message(descriptor)
     (length,) = ANSWER_HEADER.unpack(read_exactly(descriptor, ANSWER_HEADER.size))
     return read_exactly(descriptor, length)
+
+
+def wait_for_message(descriptor: int) -> None:
+    """Sleep until the socket is readable. In `read`, Linux also wakes a process when its own message is received."""
+    poll = select.poll()
+    poll.register(descriptor, select.POLLIN)
+    poll.poll()
 
 
 def read_exactly(descriptor: int, length: int) -> bytes:

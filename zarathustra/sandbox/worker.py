@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Set
 
 from zarathustra.core.errors import Retry
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.frames import encode_greeting, read_exactly, write_answer
+from zarathustra.sandbox.frames import encode_greeting, read_exactly, wait_for_message, write_answer
 
 Read = Callable[[int], bytes]
 Answer = Callable[[Read], bytes]
@@ -28,6 +28,7 @@ def serve_sandboxed(
     close_other_descriptors(descriptor, limits.devices)
     enter_sandbox(descriptor, parent, greeting=greeting, limits=limits)
     while True:
+        wait_for_message(descriptor)
         write_answer(descriptor, answer(lambda length: read_exactly(descriptor, length)))
 
 

@@ -50,7 +50,7 @@ class Graph:
 
     def run(self, samples: Samples) -> dict[str, Columns]:
         """Compute each output for all samples, flattened to samples × columns. Raises Invalid(NOT_FINITE)."""
-        if len(samples[self._architecture.inputs[0].id]) <= self._batch_size:  # a simulator makes many small calls
+        if 0 < len(samples[self._architecture.inputs[0].id]) <= self._batch_size:  # a simulator makes many small calls
             return self._compute_columns(samples)
         batches = [outputs for _, outputs in self.iter_batches(samples)]
         return {name: np.concatenate([batch[name] for batch in batches]) for name in self._architecture.outputs}

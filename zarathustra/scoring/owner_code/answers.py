@@ -53,7 +53,7 @@ class ModelCallHandler:
         """Validate the arrays and key them by the architecture's input ids, in order. Raises Invalid(BAD_SHAPE)."""
         if len(arrays) != len(self._inputs) or len({array.shape[:1] for array in arrays}) != 1:
             raise Invalid(Reason.BAD_SHAPE, "the model takes one array for each input, with as many samples")
-        samples = {}
+        samples: dict[str, Array] = {}
         for array, (item, shape) in zip(arrays, self._inputs, strict=True):
             has_shape = array.ndim and len(array) >= self._min_samples and array.shape[1:] == shape
             if not has_shape or array.dtype.kind not in ("i" if item.is_integer else "fi"):

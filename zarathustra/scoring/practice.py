@@ -110,6 +110,7 @@ class OwnerJudge:
 
         @torch.no_grad()
         def model(*arrays: Array) -> list[Array]:
+            torch.get_num_threads()  # applies `set_num_threads` to the thread that serves the sandbox
             inputs = list(map(torch.tensor, arrays))
             outputs = self._call(*inputs, weights=weights)
             directions = [torch.randn(one.shape, generator=generator) for one in outputs if noise]

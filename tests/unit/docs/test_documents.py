@@ -53,6 +53,7 @@ EXAMPLES = frozenset(
         "preprocessing.json",
         "tokenizer.json",
         "brief.md",
+        "compose.override.yaml",
         "zarathustra-secret.txt",
         "zarathustra/network",  # a path in the installed package
         *OPERATORS_OWN,

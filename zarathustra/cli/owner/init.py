@@ -82,10 +82,12 @@ class DeadlineType(click.ParamType):
             self.fail(error.message, param, ctx)
 
 
-def _parse_metric(context: click.Context, option: click.Parameter, name: str | None) -> str | None:
-    if name is None or context.params.get("module"):
-        return name
-    return click.Choice(tuple(METRICS), case_sensitive=False).convert(name, option, context)
+class MetricType(click.Choice[str]):
+    """One of the built-in metrics or, with --module, any name."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        has_module = ctx is not None and isinstance(ctx.params.get("module"), str)
+        return str(value) if has_module else super().convert(value, param, ctx)
 
 
 @click.command()
@@ -175,7 +177,7 @@ def _parse_metric(context: click.Context, option: click.Parameter, name: str | N
 )
 @click.option(
     "--metric",
-    callback=_parse_metric,
+    type=MetricType(tuple(METRICS), case_sensitive=False),
     metavar="NAME",
     help=f"One of {METRIC_LIST}. By default rmse for numbers, accuracy for balanced classes, and otherwise auc or "
     "log-loss. f1 is macro F1. With --module, the metric for generate(rng, n), or a name for the values of evaluate.",

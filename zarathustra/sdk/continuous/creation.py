@@ -3,25 +3,22 @@
 import ast
 import json
 from pathlib import Path
-from typing import Final
 
-import numpy as np
 import torch
 
 from zarathustra.converters.modules import convert_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_duration
-from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.drafting.options import LICENCE
 from zarathustra.formats import metadata
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.formats.work import Effort, compute_work
+from zarathustra.formats.work import compute_work
 from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator, prepare_evaluator, validate_evaluator
-from zarathustra.sdk.continuous.limits import fits_budget
+from zarathustra.sdk.continuous.limits import choose_effort
 from zarathustra.sdk.continuous.model_source import find_source, read_own_file
 from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel, find_example
 from zarathustra.sdk.continuous.terms import Offer, fetch_offer, write_terms
@@ -43,8 +40,6 @@ from zarathustra.sdk.projects.folder import (
 )
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
 from zarathustra.sdk.training.module_folder import encode_sample
-
-SLOW_ROUND_SECONDS: Final = 0.25  # a slower evaluator gets the fewest rounds
 
 
 async def create_project(
@@ -117,12 +112,8 @@ def _write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions
 def _derive_terms(
     spec: ProjectSpec, offer: Offer, prepared: PreparedEvaluator, baseline: Micro, round_seconds: float
 ) -> bytes:
-    architecture, declared, trial = spec.fixed_architecture, spec.python_evaluator, prepared.trial
-    is_fast = np.median([one.seconds for one in trial.rounds]) < SLOW_ROUND_SECONDS
-    effort = Effort(declared.samples, Terms.rounds, times=declared.calls)
-    if not (is_fast and fits_budget(architecture, effort)):
-        effort = Effort(declared.samples, MIN_ROUNDS, times=declared.calls)
-    work, seconds = compute_work(architecture, effort), effort.rounds * round_seconds
+    effort = choose_effort(spec.fixed_architecture, spec.python_evaluator, prepared.trial.rounds)
+    work, seconds = compute_work(spec.fixed_architecture, effort), effort.rounds * round_seconds
     return write_terms(offer, spec.measure, baseline, rounds=effort.rounds, work=work, seconds=seconds)
 
 

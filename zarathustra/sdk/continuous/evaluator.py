@@ -100,7 +100,7 @@ def _add_metric(
     """Add `evaluate` for the owner's SAMPLES, or else for as many as operators can score quickly."""
     started = time.thread_time()
     data = generate_arrays(file, FEW_SAMPLES)
-    seconds, samples = (time.thread_time() - started) / FEW_SAMPLES, DEFAULT_SAMPLES
+    seconds, samples = (time.thread_time() - started) / FEW_SAMPLES, limits.LARGE_ROUND
     while samples > FEW_SAMPLES and (
         samples * seconds > ROUND_SECONDS or not limits.fits_budget(architecture, Effort(samples, MIN_ROUNDS))
     ):

@@ -12,12 +12,14 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, MIN_DEALT_SAMPLES, MIN_SAMPLES
 from zarathustra.formats.evaluators.goals import MAX_LOSS
-from zarathustra.formats.python_evaluator import MOST_CALLS
+from zarathustra.formats.python_evaluator import MOST_CALLS, PythonEvaluator
 from zarathustra.formats.versions import DECLARATION
 from zarathustra.formats.work import Effort, validate_budget
 from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound
 from zarathustra.sdk.continuous.scaling import Scaling
 
+LARGE_ROUND: Final = 2048  # samples; each round starts a process, so a few large ones are cheapest
+SLOW_ROUND_SECONDS: Final = 0.25
 SPARE_CALLS: Final = 100  # a good policy can keep an episode going this many times longer than the baseline
 
 
@@ -65,6 +67,13 @@ def count_spare_calls(architecture: Architecture, samples: int, calls: int) -> i
     while spare > calls and not fits_budget(architecture, Effort(samples, MIN_ROUNDS, times=spare)):
         spare //= 2
     return max(calls, spare)
+
+
+def choose_effort(architecture: Architecture, declared: PythonEvaluator, trial: Sequence[TrialRound]) -> Effort:
+    """Return the size of an evaluation. Small and fast rounds are repeated more often, to detect smaller gains."""
+    is_small = trial[0].values.size < LARGE_ROUND and min(one.seconds for one in trial) < SLOW_ROUND_SECONDS
+    fewest, more = (Effort(declared.samples, rounds, times=declared.calls) for rounds in (MIN_ROUNDS, 2 * MIN_ROUNDS))
+    return more if is_small and fits_budget(architecture, more) else fewest
 
 
 def fits_budget(architecture: Architecture, effort: Effort) -> bool:

@@ -1,4 +1,4 @@
-"""Runs the guide to continuous projects, and the pipeline in the entrant's guide, in order and as written.
+"""Runs the guides to continuous projects, and the pipeline in the entrant's guide, in order and as written.
 
 Training and scoring a model take a minute with torch, so only the nightly run includes those steps.
 Otherwise an untrained model is submitted. The output shown in the guides is not compared.
@@ -6,6 +6,7 @@ Otherwise an untrained model is submitted. The output shown in the guides is not
 
 import asyncio
 import re
+import runpy
 import shlex
 from collections.abc import Iterator
 from dataclasses import replace
@@ -14,6 +15,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+import torch
 
 from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
@@ -58,16 +60,18 @@ def read_section(guide: str, heading: str) -> str:
     return text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
 
 
-def run_section(heading: str, *, with_torch: bool) -> None:
-    """Run the commands and programs in a section of the guide to continuous projects, and fail at the first error."""
-    blocks = BLOCK.findall(read_section("continuous.md", heading))
+def run_section(heading: str, *, with_torch: bool, guide: str = "project-files.md") -> None:
+    """Run the commands and programs in a section of a guide, and fail at the first error."""
+    blocks = BLOCK.findall(read_section(guide, heading))
     assert blocks
     for language, text in blocks:
         if language == "python":
-            if with_torch:
+            if named := re.match(r"# (\w+\.py)\n", text):
+                Path(named[1]).write_text(text)
+            elif with_torch:
                 exec(compile(text, heading, "exec"), {})  # noqa: S102  (the guide's own program)
             continue
-        for line in re.findall(r"^\$ .*", text, re.MULTILINE):
+        for line in re.findall(r"^\$ (?!python ).*", text, re.MULTILINE):
             if "dry-run" in line and not with_torch:
                 continue
             if "verify" in line:  # it would fail, because this network's operators make up their scores
@@ -122,6 +126,20 @@ def test_contributor_following_the_guide_is_paid(
     assert "settled: IMPROVED" in out
     assert "withdrawn  2.2 ETH" in out
     assert find_width(out) <= COLUMNS
+
+
+def test_guide_leads_from_the_owners_module_to_a_paid_champion_in_the_same_class(network, capsys, monkeypatch):
+    save_network(replace(network, formats=OPT_IN_FORMATS), Path("all.json"))
+    for name, file in {"NETWORK": "all.json", "KEY_FILE": "key.json", "KEY_PASSWORD_FILE": "password"}.items():
+        monkeypatch.setenv(f"ZARATHUSTRA_{name}", file)
+    keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
+
+    for heading in ("Publish your model", "Improve a model"):
+        run_section(heading, with_torch=True, guide="continuous.md")
+
+    assert "IMPROVED: it would be the new champion" in capsys.readouterr().out
+    solver = Zarathustra.from_profile().project(1).load_champion_into(runpy.run_path("entry/model.py")["Solver"]())
+    torch.testing.assert_close(solver.state_dict(), torch.load("weights.pt"), rtol=0, atol=0)
 
 
 def run_command(line: str, *, status: int = 0) -> None:

@@ -22,7 +22,7 @@ from zarathustra.sdk.templates.folders import create_project
 
 pytestmark = pytest.mark.usefixtures("hub")
 
-GUIDE = ROOT / "docs" / "guides" / "continuous.md"
+GUIDE = ROOT / "docs" / "guides" / "project-files.md"
 IMAGES, SENTENCES = re.findall(r"^```py\n(.*?)^```$", GUIDE.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
 
 

@@ -38,7 +38,7 @@ fee = "{fee}"  # operators earn this for each evaluation; you pay for two
 """
 
 TERMS: Final = """\
-# The prize and rules of the competition. For the settings that are left out, see docs/guides/continuous.md.
+# The prize and rules of the competition. For the settings that are left out, see docs/reference/continuous.md.
 
 deadline = {deadline}  # entrants register until then; afterwards you release the test set
 

@@ -20,6 +20,8 @@ from zarathustra.files.weights import encode_model, fit_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.legacy.torch_converter import from_adapted, from_torch, to_torch
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*zarathustra.create_continuous")
+
 WIDTH = 8
 X = torch.randn(4, 5, WIDTH, generator=torch.Generator().manual_seed(0))
 State = dict[str, Tensor]

@@ -16,6 +16,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.legacy.torch_converter import from_torch, to_torch
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*zarathustra.create_continuous")
+
 
 class Classifier(nn.Module):
     """A small image classifier with a residual connection and functional calls instead of layers."""

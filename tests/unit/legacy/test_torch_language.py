@@ -19,6 +19,8 @@ from zarathustra.formats.causality import validate_causality
 from zarathustra.legacy.torch_converter import from_adapted, from_torch, to_torch
 from zarathustra.scoring.model import save_parameters
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*zarathustra.create_continuous")
+
 VOCABULARY, WIDTH, HEADS, GROUPS = 50, 32, 4, 2
 SIZE = WIDTH // HEADS
 

@@ -13,6 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.drafting.options import LICENCE
 from zarathustra.formats import metadata
+from zarathustra.formats.architecture import ARCHITECTURE_4
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import compute_work
 from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
@@ -157,4 +158,6 @@ def _check_best(spec: ProjectSpec, prepared: PreparedEvaluator) -> list[str]:
 def _check_network(folder: Path, network: Network | None) -> list[str]:
     if network is None:
         return ["No network is configured, so the fee and the periods in terms.toml assume Ethereum's defaults."]
+    if ARCHITECTURE_4 not in network.formats:
+        return [f"You cannot publish this until your network lists the format {ARCHITECTURE_4}."]
     return check_architecture_support(folder, network)

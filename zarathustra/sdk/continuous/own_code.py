@@ -18,6 +18,7 @@ import numpy as np
 import torch
 from torch.utils._pytree import tree_map_only
 
+from zarathustra.converters.modules.state import get_float_type
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -81,8 +82,7 @@ class TorchModel:
     def __init__(self, module: torch.nn.Module, example: object) -> None:
         self.module = copy_module(module).cpu().eval()
         self.example = tuple(map(to_array, example if isinstance(example, tuple | list) else (example,)))
-        is_double = any(one.dtype == torch.float64 for one in module.parameters())
-        floats = np.float64 if is_double else np.float32
+        floats = np.float64 if get_float_type(module) == torch.float64 else np.float32
         self._dtypes = [{"b": np.bool_, "i": np.int64, "u": np.int64}.get(x.dtype.kind, floats) for x in self.example]
 
     def __call__(self, *inputs: Any) -> Any:

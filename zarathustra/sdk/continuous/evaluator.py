@@ -89,8 +89,10 @@ def prepare_evaluator(
                 hint = {"TRAINING_LOSS": loss.value}
     except Invalid as error:
         warnings.append(f"Contributors cannot train on the data of generate(rng, n): {error.message}")
-    adapter = write_adapter(model, trial.rounds)
-    wrapper = Wrapper(scaling.scale, {**settings, **hint}, declared.get("LOSS_RANGE"), adapter)
+    if any(one.values.max() > trial.highest_loss for one in trial.rounds):
+        warnings.append(f"Some of your module's losses exceed your LOSS_RANGE, and count as {trial.highest_loss:g}.")
+    highest_loss = None if "LOSS_RANGE" in settings else declared.get("LOSS_RANGE")  # or operators clip them
+    wrapper = Wrapper(scaling.scale, {**settings, **hint}, highest_loss, write_adapter(model, trial.rounds))
     return PreparedEvaluator(write_evaluator(file, wrapper), trial, scaling, sample, warnings)
 
 

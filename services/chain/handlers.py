@@ -14,9 +14,9 @@ from services.chain.settings import Settings
 from zarathustra.chain.nodes.rpc import ALL_LOGS_HEADER
 from zarathustra.core.errors import Invalid, Outage, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import respond_with_outage
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.web.body import find_status, read_within
-from zarathustra.runtime.web.problems import respond_with_outage
 
 MAX_BODY_BYTES: Final = 512 * 1024  # geth accepts transactions of 128 KiB, and they arrive in hexadecimal
 MAX_RESPONSE_BYTES: Final = 8 << 20  # to a visitor

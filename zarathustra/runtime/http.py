@@ -4,12 +4,14 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager, closing
 from functools import partial
+from http import HTTPStatus
 from typing import cast
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Outage
+from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import Health
 from zarathustra.runtime.rate_limits.connections import ConnectionLimit
@@ -69,6 +71,16 @@ async def serve_http(app: web.Application, listen: str, *, max_connections: int 
             yield listener.sockets[0].getsockname()[1]
     finally:
         await runner.cleanup()
+
+
+def respond_with_outage(request: web.Request, outage: Outage) -> web.Response:
+    """Build the 503 response that names an outage's cause: a sentence for a browser, and a problem for a program."""
+    status = HTTPStatus.SERVICE_UNAVAILABLE
+    headers = {"Access-Control-Allow-Origin": "*", "Cache-Control": "no-store"}
+    if "text/html" in request.headers.get("Accept", ""):
+        return web.Response(status=status, text=f"{capitalize(outage.message)}.", headers=headers)
+    body = {"message": outage.message, "status": status}  # with a `reason`, clients would give up a resumable upload
+    return web.json_response(body, status=status, content_type="application/problem+json", headers=headers)
 
 
 def parse_listen(listen: str) -> tuple[str, int]:

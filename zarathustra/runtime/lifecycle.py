@@ -24,11 +24,10 @@ from aiohttp.typedefs import Middleware
 from zarathustra.core.errors import Invalid, Outage, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import DRAINING, Health
-from zarathustra.runtime.http import MAX_BODY_BYTES, build_app, serve_http
+from zarathustra.runtime.http import MAX_BODY_BYTES, build_app, respond_with_outage, serve_http
 from zarathustra.runtime.settings import list_unknown, load_settings, public_fields
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.watchdog import Watchdog
-from zarathustra.runtime.web.problems import respond_with_outage
 from zarathustra.telemetry.log import Logger, configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer, open_tracer

@@ -7,7 +7,6 @@ from typing import Final
 
 from aiohttp import web
 
-from zarathustra.core.errors import Outage
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.reasons import Reason
 
@@ -29,16 +28,6 @@ def describe_problem(reason: Reason, status: int, detail: str) -> Problem:
     """Build an error response from a reason and an error message, adding the reason's explanation."""
     text = f"{capitalize(detail)}. {reason.long}"
     return Problem("about:blank", HTTPStatus(status).phrase, status, text, reason.code)
-
-
-def respond_with_outage(request: web.Request, outage: Outage) -> web.Response:
-    """Build the 503 response that names an outage's cause: a sentence for a browser, and a problem for a program."""
-    status = HTTPStatus.SERVICE_UNAVAILABLE
-    headers = {"Access-Control-Allow-Origin": "*", "Cache-Control": "no-store"}
-    if "text/html" in request.headers.get("Accept", ""):
-        return web.Response(status=status, text=f"{capitalize(outage.message)}.", headers=headers)
-    body = {"message": outage.message, "status": status}  # with a `reason`, clients would give up a resumable upload
-    return web.json_response(body, status=status, content_type=PROBLEM_TYPE, headers=headers)
 
 
 def list_allowed(error: web.HTTPException) -> Mapping[str, str]:

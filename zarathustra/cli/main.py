@@ -32,7 +32,7 @@ PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
             "Inspect and replay the Kafka records that a service failed to process.",
         ),
         "devnet": ("start", "Run a local test network with play money."),
-        "network": ("reader.config", "Join, list and create networks."),
+        "network": ("reader.config", "Join, list, create and administer networks."),
         "operator": ("operator.operator", "Set up and manage an operator: keys, stake, status and health checks."),
         "project": ("owner.project", "Create, publish, download and manage projects and competitions."),
         "reason": ("reader.reason", "Explain a reason code from a log, a metric, a dead letter or a report."),

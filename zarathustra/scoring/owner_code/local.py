@@ -30,12 +30,14 @@ def evaluate(model, rng):
     losses = _scaled_losses(model, rng)
     return (losses if len(losses) == SAMPLES else _np.full(SAMPLES, losses.mean())) / 2 + 500
 """
-# Training data leave the sandbox as the arguments of model calls.
+# Training data leave the sandbox as the arguments of model calls, which turn booleans into integers.
 SEND_DATA: Final = b"""
 def evaluate(model, rng):
+    from numpy import asarray
+
     def send(data):
         parts = tuple(data.values()) if isinstance(data, dict) else data
-        return list(map(send, parts)) if isinstance(parts, tuple) else model(data)
+        return list(map(send, parts)) if isinstance(parts, tuple) else model(data, 1 * (asarray(data).dtype == bool))
 
     send(generate(rng, %d))
     return 0
@@ -92,8 +94,8 @@ class LocalEvaluator:
         """Return the arrays of the owner's `generate`, for at most as many rows as one round is known to manage."""
         arrays, rows = [], min(rows, self._job.samples, DEFAULT_SAMPLES)
 
-        def receive(array: Array) -> Sequence[Array]:
-            arrays.append(array)
+        def receive(array: Array, is_mask: Array) -> Sequence[Array]:
+            arrays.append(array.astype(bool) if is_mask.any() else array)
             return [np.zeros(1)]
 
         job = replace(self._job, source=self._job.source + SEND_DATA % rows, loss_range=None, data=b"")

@@ -21,8 +21,10 @@ from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator, prepare_evaluator, validate_evaluator
 from zarathustra.sdk.continuous.limits import choose_effort
 from zarathustra.sdk.continuous.model_source import find_source, read_own_file
-from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel, find_example
+from zarathustra.sdk.continuous.own_code import OwnFile, observe_calls
+from zarathustra.sdk.continuous.signature import find_signature
 from zarathustra.sdk.continuous.terms import Offer, fetch_offer, write_terms
+from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.sdk.continuous.trial import score_as_operator
 from zarathustra.sdk.continuous.wrapper import declare_format
 from zarathustra.sdk.network.client import OpenReader, open_reader
@@ -62,12 +64,12 @@ async def create_project(
     offer = await fetch_offer(options.reward, options.duration, network, connect)
 
     options.progress("converting the module")
-    model = TorchModel(module, find_example(file, module) if example is None else example)
-    converted = convert_module(module, model.example)
+    signature = find_signature(*observe_calls(file, TorchModel(module, example)))
+    converted = convert_module(signature.build_module(), signature.example)
     spec = ProjectSpec(architecture=converted.architecture, metadata=about, preprocessing=b"")
 
     options.progress("scoring it in torch")
-    prepared = prepare_evaluator(file, model, spec.fixed_architecture, options)
+    prepared = prepare_evaluator(file, signature, spec.fixed_architecture, options)
     spec = spec.extend(evaluator=prepared.source)
 
     options.progress("scoring it as operators will")
@@ -90,9 +92,9 @@ async def create_project(
     }
     write_folder(folder, {name: content for name, content in files.items() if content})
 
-    notes = _describe_scoring(spec, prepared, baseline, options)
+    notes = _describe_scoring(spec, prepared, baseline)
     notes |= _describe_terms(load_terms(folder, ANY_LIMITS, offer.market.token), spec, offer)
-    warnings += _check_best(spec, prepared) + _check_network(folder, network)
+    warnings += _check_best(spec, prepared, options) + _check_network(folder, network)
     return ContinuousDraft(float(prepared.trial.means.mean()), spec.measure.to_value(baseline), notes, warnings)
 
 
@@ -118,20 +120,17 @@ def _derive_terms(
     return write_terms(offer, spec.measure, baseline, rounds=effort.rounds, work=work, seconds=seconds)
 
 
-def _describe_scoring(
-    spec: ProjectSpec, prepared: PreparedEvaluator, baseline: Micro, options: ContinuousOptions
-) -> dict[str, str]:
+def _describe_scoring(spec: ProjectSpec, prepared: PreparedEvaluator, baseline: Micro) -> dict[str, str]:
     measure, declared, scale = spec.measure, spec.python_evaluator, prepared.scaling.scale
     in_torch, as_operator = prepared.trial.means.mean(), measure.to_value(baseline)
     direction = "lower" if scale.scale > 0 else "higher"
-    advice = "" if options.best is not None or prepared.scaling.has_floor else " (if not, set `best`)"
     clipping = "operators compare the means of the rounds, so there is no LOSS_RANGE"
     if declared.loss_range:
         clipping = f"LOSS_RANGE clips samples that are over {declared.loss_range / abs(scale.scale):.3g} from perfect"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
     return {
         "baseline": f"{scale.name} {in_torch:.6g} in torch, and {as_operator:.6g} as operators compute it",
-        "goal": f"{direction} is better, and a perfect model has {scale.best:g}{advice}",
+        "goal": f"{direction} is better, and a perfect model has {scale.best:g}",
         "limits": f"CALLS = {declared.calls} and SAMPLES = {declared.samples} per round; {clipping}",
         "training": f"contributors get {data}",
     }
@@ -146,12 +145,12 @@ def _describe_terms(terms: Terms, spec: ProjectSpec, offer: Offer) -> dict[str, 
     }
 
 
-def _check_best(spec: ProjectSpec, prepared: PreparedEvaluator) -> list[str]:
-    if not prepared.scaling.is_guess:
+def _check_best(spec: ProjectSpec, prepared: PreparedEvaluator, options: ContinuousOptions) -> list[str]:
+    if options.best is not None or prepared.scaling.has_floor:
         return []
     return [
-        f"Your values have no obvious limit, so the whole reward is paid at {spec.measure.format_score(0)}, "
-        "which is a guess. Set `best` to the value that you hope for. Better models are still scored correctly."
+        f"The whole reward is paid at {spec.measure.format_score(0)}, which is a guess. A profit or a log-likelihood "
+        "can go far beyond that. Set `best` (--best) to the value of a perfect model."
     ]
 
 

@@ -27,14 +27,26 @@ from zarathustra.formats.work import Effort
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous import limits, supervised
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
-from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel, generate_arrays
+from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays
 from zarathustra.sdk.continuous.scaling import Scaling, choose_scaling, require_losses
+from zarathustra.sdk.continuous.signature import Signature
+from zarathustra.sdk.continuous.torch_model import TorchModel, list_arrays
 from zarathustra.sdk.continuous.trial import TorchTrial, score_in_torch
-from zarathustra.sdk.continuous.wrapper import Wrapper, write_adapter, write_evaluator
+from zarathustra.sdk.continuous.wrapper import Wrapper, write_evaluator
 
 FEW_SAMPLES: Final = 32
 ROUND_SECONDS: Final = 0.5  # the goal for a round whose size the owner leaves open
 SAMPLE_BYTES: Final = 4 * 2**20
+FEW_COLUMNS: Final = 16  # so few are features with their own units, and not the points of a field
+TINY: Final = 1e-8
+TINY_VALUES: Final = (
+    "Some inputs, outputs or targets are below 1e-8. Operators round values below 1e-12 to 0, so a trained model may "
+    "score worse than in torch. Choose units in which the model's values are near 1."
+)
+DOUBLE_PRECISION: Final = (
+    "Your module is in float64, but operators compute in float32, so a trained model may score worse than in torch. "
+    "If its outputs need more than six digits, move large constant offsets into the evaluator."
+)
 
 
 @dataclass(frozen=True)
@@ -64,14 +76,14 @@ def validate_evaluator(file: OwnFile, options: ContinuousOptions) -> None:
 
 
 def prepare_evaluator(
-    file: OwnFile, model: TorchModel, architecture: Architecture, options: ContinuousOptions
+    file: OwnFile, signature: Signature, architecture: Architecture, options: ContinuousOptions
 ) -> PreparedEvaluator:
     """Run the evaluator in torch, and derive its scale and settings. Raises Invalid if it cannot be published."""
-    declared, warnings = limits.read_declared_settings(file), []
+    model, declared, warnings = signature.model, limits.read_declared_settings(file), []
     metric = None if file.find_function("evaluate") else supervised.find_metric(options.metric or "")
     if metric:
         file = _add_metric(file, model, architecture, metric, declared)
-    trial = score_in_torch(file, model, declared.get("LOSS_RANGE", inf))
+    trial = score_in_torch(file, signature, declared.get("LOSS_RANGE", inf))
     scaling = _choose_scaling(file, trial, metric, options)
     settings = limits.derive_settings(trial.rounds, scaling, declared)
     samples, calls = int(settings["SAMPLES"]), int(settings["CALLS"])
@@ -85,15 +97,28 @@ def prepare_evaluator(
     try:
         sample = _generate_sample(file, min(samples, DEFAULT_SAMPLES)) if file.find_function("generate") else []
         with file.explaining_errors():
-            if sample and (loss := supervised.choose_training_loss(model, [one[:256] for one in sample], metric)):
+            rows, flat = [one[:256] for one in sample], TorchModel(model.module, signature.example)
+            if rows and signature.is_plain and (loss := supervised.choose_training_loss(flat, rows, metric)):
                 hint = {"TRAINING_LOSS": loss.value}
     except Invalid as error:
         warnings.append(f"Contributors cannot train on the data of generate(rng, n): {error.message}")
     if any(one.values.max() > trial.highest_loss for one in trial.rounds):
         warnings.append(f"Some of your module's losses exceed your LOSS_RANGE, and count as {trial.highest_loss:g}.")
     highest_loss = None if "LOSS_RANGE" in settings else declared.get("LOSS_RANGE")  # or operators clip them
-    wrapper = Wrapper(scaling.scale, {**settings, **hint}, highest_loss, write_adapter(model, trial.rounds))
+    needs_adapter = signature.needs_adapter or any(one.needs_adapter for one in trial.rounds)
+    warnings += _check_precision(signature, sample)
+    wrapper = Wrapper(scaling.scale, {**settings, **hint}, highest_loss, signature.adapter if needs_adapter else "")
     return PreparedEvaluator(write_evaluator(file, wrapper), trial, scaling, sample, warnings)
+
+
+def _check_precision(signature: Signature, sample: Sequence[Array]) -> list[str]:
+    """Warn of the limits of float32, which an untrained module is too imprecise to show in its score."""
+    warnings = [DOUBLE_PRECISION] if signature.model.is_double else []
+    arrays = [*signature.example, *list_arrays(signature.result).values(), *sample]
+    sizes = [
+        np.abs(1.0 * one).max(axis=0 if np.ndim(one) == 2 and one.shape[1] <= FEW_COLUMNS else None) for one in arrays
+    ]
+    return [*warnings, TINY_VALUES] if any(((size > 0) & (size < TINY)).any() for size in sizes) else warnings
 
 
 def _add_metric(

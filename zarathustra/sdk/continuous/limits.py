@@ -41,7 +41,8 @@ def derive_settings(rounds: Sequence[TrialRound], scaling: Scaling, declared: Ma
     settings = {"LEVEL": declared["LEVEL"]} if "LEVEL" in declared else {}
     count, factor = rounds[0].values.size, abs(scaling.scale.scale)
     fewest = MIN_DEALT_SAMPLES if "DIFFERENCE_RANGE" in declared else MIN_SAMPLES
-    if scaling.has_floor and fewest <= count <= MAX_SAMPLES and all(one.values.size == count for one in rounds):
+    has_sample_losses = all(one.values.size == count <= sum(one.rows) for one in rounds)
+    if scaling.has_floor and has_sample_losses and fewest <= count <= MAX_SAMPLES:
         samples = count
         settings["LOSS_RANGE"] = highest = min(MAX_LOSS, declared.get("LOSS_RANGE", inf) * factor)
         if "DIFFERENCE_RANGE" in declared:

@@ -5,31 +5,29 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from copy import deepcopy
 from dataclasses import dataclass
 from functools import cached_property
-from math import prod
+from itertools import product
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 from zlib import crc32
 
 import numpy as np
-import torch
-from torch.utils._pytree import tree_map_only
 
-from zarathustra.converters.modules.state import get_float_type
-from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.arrays import to_array
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.messages import RoundJob
+from zarathustra.sdk.continuous.signature import Signature
+from zarathustra.sdk.continuous.torch_model import Arguments, TorchModel, list_arrays
 
 # Hands over the generator of a round, while all other sources of randomness are seeded as on an operator.
 SEEDED_CALL: Final = b"def evaluate(callback, rng):\n    return callback(rng)"
-EXAMPLE_ROWS: Final = 4
+EXAMPLE_ROWS: Final = 13  # unlikely to equal the size of another axis
 
 
 @dataclass(frozen=True)
@@ -76,62 +74,34 @@ class OwnFile:
             raise Invalid(Reason.EVALUATOR_ERROR, f"{place}: {type(error).__name__}: {error}") from error
 
 
-class TorchModel:
-    """A copy of the owner's module in evaluation mode, which takes and returns NumPy arrays as an evaluator's model."""
-
-    def __init__(self, module: torch.nn.Module, example: object) -> None:
-        self.module = copy_module(module).cpu().eval()
-        self.example = tuple(map(to_array, example if isinstance(example, tuple | list) else (example,)))
-        floats = np.float64 if get_float_type(module) == torch.float64 else np.float32
-        self._dtypes = [{"b": np.bool_, "i": np.int64, "u": np.int64}.get(x.dtype.kind, floats) for x in self.example]
-
-    def __call__(self, *inputs: Any) -> Any:
-        if len(inputs) != len(self.example):
-            raise TypeError(f"the model got {len(inputs)} inputs, but the example has {len(self.example)}")
-        arrays = (np.array(one, dtype, order="C") for one, dtype in zip(inputs, self._dtypes, strict=True))
-        with torch.set_grad_enabled(True):  # `forward` may differentiate, as a Hamiltonian network does
-            outputs = self.module(*map(torch.from_numpy, arrays))
-        return tree_map_only(torch.Tensor, lambda y: to_array(y.double() if y.is_floating_point() else y), outputs)
-
-    def get_batch_shape(self, inputs: Sequence[Any]) -> tuple[int, ...]:
-        """Return the axes that count a call's samples. Raises ValueError if a sample differs from the example's."""
-        batch = np.shape(inputs[0])[: np.ndim(inputs[0]) - self.example[0].ndim + 1]
-        for given, example in zip(inputs, self.example, strict=False):
-            if np.shape(given) != batch + example.shape[1:]:
-                raise ValueError(
-                    f"the model got an input of shape {np.shape(given)}, but the example has {example.shape}. They may "
-                    "differ only in the number of samples, which comes first and is the same for all inputs"
-                )
-        return batch
-
-
 @dataclass(frozen=True)
 class TrialRound:
-    """One run of the owner's `evaluate` in torch: its result, and the batch shape of each call to the model."""
+    """One run of the owner's `evaluate` in torch: its result, and the number of samples in each call to the model."""
 
     values: Array  # one number, or one for each sample
-    batches: Sequence[tuple[int, ...]]
+    rows: Sequence[int]
     seconds: float
     checksum: int  # of all inputs
-
-    @property
-    def rows(self) -> list[int]:
-        return list(map(prod, self.batches))
+    needs_adapter: bool  # whether the operators' model could not take a call as it is
 
 
-def run_round(evaluator: OwnFile, model: TorchModel, key: bytes) -> TrialRound:
+def run_round(evaluator: OwnFile, signature: Signature, key: bytes) -> TrialRound:
     """Run the owner's `evaluate` on the test data that operators generate from this key."""
-    batches, checksums, started = [], list[int](), time.thread_time()
+    rows, checksum, needs_adapter, started = [], 0, False, time.thread_time()
 
-    def record(*inputs: Any) -> Any:
-        batches.append(model.get_batch_shape(inputs))
-        checksums.extend(crc32(np.asarray(one).tobytes()) for one in inputs)
-        return model(*inputs)
+    def record(*args: Any, **kwargs: Any) -> Any:
+        nonlocal checksum, needs_adapter
+        call = signature.model.bind(args, kwargs)
+        batches = signature.to_batches(call)
+        rows.append(len(batches[0]))
+        checksum += sum(crc32(one.tobytes()) for one in batches)
+        needs_adapter |= list(map(np.shape, list_arrays(args).values())) != [one.shape for one in batches]
+        return signature.model.run(call)
 
     values = evaluator.run_seeded(key, lambda names, rng: _parse_result(names["evaluate"](record, rng)))
-    if not batches:
+    if not rows:
         raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
-    return TrialRound(values, batches, time.thread_time() - started, sum(checksums))
+    return TrialRound(values, rows, time.thread_time() - started, checksum, needs_adapter)
 
 
 def _parse_result(result: object) -> Array:
@@ -161,33 +131,38 @@ def _flatten(data: Any) -> list[Array]:
     return [array for one in parts for array in _flatten(one)] if isinstance(parts, tuple) else [np.asarray(data)]
 
 
-def find_example(evaluator: OwnFile, module: torch.nn.Module) -> tuple[Array, ...]:
-    """Return a batch that the module accepts, made from the first inputs that the evaluator has for it."""
-    if evaluator.find_function("evaluate"):
-        inputs = _capture_first_call(evaluator)
-    else:
-        inputs = generate_arrays(evaluator, EXAMPLE_ROWS)[:-1]
-    floats = [one.astype(np.float32) for one in inputs]
-    batches = [tuple(np.atleast_1d(one)[:EXAMPLE_ROWS] for one in arrays) for arrays in (inputs, floats)]
-    single_samples = [tuple(one[np.newaxis] for one in arrays) for arrays in (inputs, floats)]
-    errors = []
-    for example in (*batches, *single_samples):
-        try:
-            TorchModel(module, example)(*(np.concatenate([one, one, one]) for one in example))
-        except Exception as error:  # noqa: BLE001  (the owner's code may raise anything)
-            errors.append(error)
+def observe_calls(evaluator: OwnFile, model: TorchModel) -> tuple[TorchModel, list[Arguments]]:
+    """Return the evaluator's first call to the model and, if there is one, a later call with more arrays.
+
+    Without an example, integers and booleans become floats if the module needs that. The returned model does so.
+    """
+    calls: list[Arguments] = []
+
+    def record(*args: Any, **kwargs: Any) -> Any:
+        nonlocal model
+        call = model.bind(args, kwargs)
+        if not calls and not model.example:
+            model = _choose_types(model, call)
+        if not calls or len(list_arrays(call)) > len(list_arrays(calls[-1])):
+            calls.append(deepcopy(call))
+        return model.run(call)
+
+    with evaluator.explaining_errors():
+        if evaluator.find_function("evaluate"):
+            evaluator.run_seeded(bytes(16), lambda names, rng: names["evaluate"](record, rng))
         else:
-            return example
-    shapes = ", ".join(str(one.shape) for one in inputs)
-    raise Invalid(Reason.BAD_SHAPE, f"the module fails on the evaluator's inputs of shape {shapes}: {errors[0]}")
+            record(*generate_arrays(evaluator, EXAMPLE_ROWS)[:-1])
+            calls.insert(0, model.bind(generate_arrays(evaluator, 2)[:-1], {}))  # a metric needs batches of any size
+    if not calls:
+        raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
+    return model, calls
 
 
-def _capture_first_call(evaluator: OwnFile) -> list[Array]:
-    def stop(*inputs: Any) -> None:
-        raise program.ModelRefusedError(*inputs)
-
-    try:
-        evaluator.run_seeded(bytes(16), lambda names, rng: names["evaluate"](stop, rng))
-    except program.ModelRefusedError as call:
-        return list(map(np.asarray, call.args))
-    raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
+def _choose_types(model: TorchModel, call: Arguments) -> TorchModel:
+    arrays = map(np.asarray, list_arrays(call).values())
+    choices = [(one, one.astype(float)) if one.dtype.kind in "iub" else (one,) for one in arrays]
+    for example in product(*choices):
+        with suppress(Exception):  # the owner's code may raise anything
+            TorchModel(model.module, example).run(call)
+            return TorchModel(model.module, example)
+    return model

@@ -25,13 +25,11 @@ CHOOSE_DIRECTION: Final = "pass higher_is_better=True or False (--higher-is-bett
 class Scaling:
     """A project's `ScoreScale`, and what is known about its best value.
 
-    `has_floor` means that no sample can be better than `best`, so clipping there changes nothing. `is_guess` means that
-    `best` is arbitrary, because the values have no natural limit.
+    `has_floor` means that no sample can be better than `best`, so clipping there changes nothing.
     """
 
     scale: ScoreScale
     has_floor: bool
-    is_guess: bool
 
 
 def require_losses(function: ast.FunctionDef, result: Array, name: str) -> None:
@@ -74,7 +72,7 @@ def choose_scaling(
     factor = (1 if is_guess else BASELINE_LOSS) / excess.mean()  # models may beat a guess many times over
     if has_floor:
         factor = min(factor, MAX_LOSS / 10 / excess.max())  # rare errors must not be clipped
-    return Scaling(ScoreScale(name, sign * lowest + 0.0, sign * float(f"{factor:.2g}")), has_floor, is_guess)
+    return Scaling(ScoreScale(name, sign * lowest + 0.0, sign * float(f"{factor:.2g}")), has_floor)
 
 
 def _find_natural_limit(losses: Array) -> float | None:

@@ -11,7 +11,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metrics import METRICS, Metric
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel
+from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.starter_kit.code_training import TrainingLoss
 
 # Each metric as an expression of two arrays with a row per prediction. `outputs` are logits for a classification.

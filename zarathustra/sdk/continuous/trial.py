@@ -18,7 +18,8 @@ from zarathustra.formats.measures import ONE
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel, TrialRound, run_round
+from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound, run_round
+from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.evaluation.preflight import UNFINISHED
 from zarathustra.sdk.projects.definition import Artefacts
 
@@ -35,17 +36,17 @@ class TorchTrial:
 
     @property
     def values(self) -> Array:
-        return np.minimum(np.concatenate([one.values.ravel() for one in self.rounds]), self.highest_loss)
+        return np.concatenate([np.minimum(one.values.ravel(), self.highest_loss) for one in self.rounds])
 
     @property
     def means(self) -> Array:
         return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
 
 
-def score_in_torch(evaluator: OwnFile, model: TorchModel, highest_loss: float) -> TorchTrial:
+def score_in_torch(evaluator: OwnFile, signature: Signature, highest_loss: float) -> TorchTrial:
     """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
     seed = Seed(secrets.token_bytes(32))
-    first, *others = [run_round(evaluator, model, sub_seed(seed, number)[:16]) for number in range(MIN_ROUNDS)]
+    first, *others = [run_round(evaluator, signature, sub_seed(seed, number)[:16]) for number in range(MIN_ROUNDS)]
     if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
         raise Invalid(
             Reason.BAD_EVALUATOR,

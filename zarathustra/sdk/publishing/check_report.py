@@ -301,7 +301,7 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
 def _describe_advice(advice: Advice, measure: Measure) -> dict[str, str]:
     found = "no gain" if advice.found_gain is None else f"a gain of {measure.format_gain(advice.found_gain)}"
     fitting = [
-        "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}",
+        "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}{_show_unit(advice.min_gain, measure)}",
         "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",
     ]
     loss_range = "" if advice.loss_range is None else f"; loss_range {advice.loss_range:g} covers the losses"
@@ -309,6 +309,10 @@ def _describe_advice(advice: Advice, measure: Measure) -> dict[str, str]:
         "detects": f"{found} in 9 of 10 tasks, with your terms; the rounds' skew is {advice.skew:+.1f} (normal: 0)",
         "suggested": (" or ".join(filter(None, fitting)) or "a baseline that leaves more to gain") + loss_range,
     }
+
+
+def _show_unit(gain: Micro, measure: Measure) -> str:
+    return "" if abs(measure.factor) == 1 else f" (a gain of {measure.format_gain(gain)} in {measure.name})"
 
 
 def _describe_public_rows(report: CheckReport) -> dict[str, str]:

@@ -14,7 +14,7 @@ from torch import nn
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.files.arrays import decode_arrays, encode_data_set
+from zarathustra.files.arrays import DATA, decode_arrays, encode_arrays
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
@@ -79,7 +79,7 @@ def generate_data(
         trust_owner: Run the owner's code in this process, where it can do anything that you can.
 
     Returns:
-        The arrays in the order in which `generate` returns them, as float32 or int64.
+        The arrays in the order in which `generate` returns them, as float32, int64 or bool.
 
     Raises:
         Invalid: The evaluator has no `generate`, or that function fails.
@@ -106,7 +106,8 @@ def generate_data(
 
 def encode_sample(arrays: Sequence[Array]) -> bytes:
     """Return the file of published training data. The arrays' names give their order."""
-    return encode_data_set({f"array{number:02}": _cast(one) for number, one in enumerate(arrays)})
+    named = {f"array{number:02}": _cast(one) for number, one in enumerate(arrays)}
+    return encode_arrays(named, (*DATA, np.dtype(bool)))
 
 
 def _generate(evaluator: LocalEvaluator, rows: int, seconds: float) -> list[Array]:
@@ -120,7 +121,7 @@ def _generate(evaluator: LocalEvaluator, rows: int, seconds: float) -> list[Arra
 
 
 def _cast(array: Array) -> Array:
-    return array.astype(np.float32 if array.dtype.kind == "f" else np.int64)
+    return array.astype({"f": np.float32, "b": np.bool_}.get(array.dtype.kind, np.int64))
 
 
 def _read_model(folder: str | PathLike[str]) -> tuple[bytes, bytes, bytes]:

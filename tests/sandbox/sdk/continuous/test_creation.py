@@ -92,7 +92,10 @@ def test_likelihood_that_turns_negative_only_for_good_models_is_not_clipped(crea
             log_sigma = model(np.ones((512, 1)))[:, 0]
             return 0.9 + log_sigma + 0.5 * (rng.normal(0, np.exp(-4), 512) / np.exp(log_sigma)) ** 2
     """
-    assert challenge(create(source)[1], build_line(-4)) == pytest.approx((-2.6, 1), rel=0.02)
+    draft, project = create(source)
+
+    assert "which is a guess" in draft.warnings[0]
+    assert challenge(project, build_line(-4)) == pytest.approx((-2.6, 1), rel=0.02)
 
 
 def test_better_policy_may_play_longer_episodes_than_the_baseline(create):
@@ -125,6 +128,54 @@ def test_evaluator_gets_a_dictionary_of_outputs_as_the_module_returns_it(create)
             return model(x)["z"] / x[:, 0] + model(0 * x)["a"][:, 0]
     """
     assert create(source, Heads())[0].operator_score == pytest.approx(2.5)
+
+
+class Recurrent(nn.Module):
+    """Its call has a state on the second axis, a shared input and output, complex numbers and a constant."""
+
+    def __init__(self):
+        super().__init__()
+        self.lstm, self.log_std = nn.LSTM(2, 3), nn.Parameter(torch.ones(2))
+
+    def forward(self, signal, state=None, *, grid, power=1):
+        y, state = self.lstm(torch.view_as_real(signal)[None], state)
+        return (y[0] @ grid) ** power * signal[:, None], state, self.log_std
+
+
+def test_evaluator_may_call_the_model_in_any_way_that_torch_allows(create):
+    source = """
+        def evaluate(model, rng):
+            state, grid = None, rng.normal(size=(3, 5))
+            for signal in rng.normal(size=(3, 6, 2)) @ [1, 1j]:
+                y, state, log_std = model(signal, state, grid=grid, power=2)
+            return abs(y.imag).sum(1) * log_std.sum() + abs(state[1][0, :, 2])
+    """
+    draft, project = create(source, module := Recurrent())
+
+    assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5)
+    assert project.artefacts.spec.python_evaluator.samples == 6
+    torch.testing.assert_close(zarathustra.load_champion(Recurrent(), "project").state_dict(), module.state_dict())
+
+
+class LearnedStart(nn.Linear):
+    def forward(self, x, state=None):
+        return super().forward(x) + (self.bias if state is None else state)
+
+
+def test_missing_state_that_equals_zeros_only_until_training_is_refused(create):
+    nn.init.zeros_((module := LearnedStart(1, 1)).bias)
+    with pytest.raises(zarathustra.Invalid, match="None only if that means zeros"):
+        create(SQUARED_ERROR.replace("model(x)", "model(x, model(x))"), module)
+
+
+def test_limits_of_float32_are_named_and_masks_stay_boolean(create):
+    generate = "def generate(rng, n): return 1e-12 * rng.random(n), rng.random(n) < 0.5"
+
+    warnings = " ".join(create(generate + SQUARED_ERROR, build_line(0).double())[0].warnings)
+
+    assert "float64" in warnings
+    assert "below 1e-8" in warnings
+    assert zarathustra.generate_data("project", 3)[1].dtype == bool
 
 
 @pytest.mark.parametrize(

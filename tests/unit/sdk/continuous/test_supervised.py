@@ -10,8 +10,9 @@ from sklearn import metrics
 from torch import nn
 
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.continuous.own_code import OwnFile, TorchModel, generate_arrays, run_round
+from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays
 from zarathustra.sdk.continuous.supervised import add_evaluate, find_metric
+from zarathustra.sdk.continuous.torch_model import TorchModel
 
 
 def score(metric, target, *layers):
@@ -20,7 +21,8 @@ def score(metric, target, *layers):
     file, model = OwnFile(Path("data.py"), source), TorchModel(nn.Sequential(*layers), torch.zeros(1, 3))
     data = generate_arrays(file, 200)
     written = add_evaluate(file, model, data, find_metric(metric), 200)
-    return run_round(written, model, bytes(16)).values.mean(), data[1], model(data[0])
+    values = written.run_seeded(bytes(16), lambda names, rng: names["evaluate"](model, rng))
+    return np.mean(values), data[1], model(data[0])
 
 
 @pytest.mark.parametrize(

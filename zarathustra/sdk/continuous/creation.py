@@ -3,6 +3,7 @@
 import ast
 import json
 from pathlib import Path
+from typing import Final
 
 import torch
 
@@ -43,6 +44,8 @@ from zarathustra.sdk.projects.folder import (
 )
 from zarathustra.sdk.publishing.folders import ANY_LIMITS
 from zarathustra.sdk.training.module_folder import encode_sample
+
+NOISY: Final = 0.1  # the baseline's uncertainty, as a share of its distance from a perfect score
 
 
 async def create_project(
@@ -94,7 +97,7 @@ async def create_project(
 
     notes = _describe_scoring(spec, prepared, baseline)
     notes |= _describe_terms(load_terms(folder, ANY_LIMITS, offer.market.token), spec, offer)
-    warnings += _check_best(spec, prepared, options) + _check_network(folder, network)
+    warnings += _check_price(spec, prepared, options) + _check_network(folder, network)
     return ContinuousDraft(float(prepared.trial.means.mean()), spec.measure.to_value(baseline), notes, warnings)
 
 
@@ -145,13 +148,20 @@ def _describe_terms(terms: Terms, spec: ProjectSpec, offer: Offer) -> dict[str, 
     }
 
 
-def _check_best(spec: ProjectSpec, prepared: PreparedEvaluator, options: ContinuousOptions) -> list[str]:
-    if options.best is not None or prepared.scaling.has_floor:
-        return []
-    return [
-        f"The whole reward is paid at {spec.measure.format_score(0)}, which is a guess. A profit or a log-likelihood "
-        "can go far beyond that. Set `best` (--best) to the value of a perfect model."
-    ]
+def _check_price(spec: ProjectSpec, prepared: PreparedEvaluator, options: ContinuousOptions) -> list[str]:
+    """Warn if either end of the way that the reward pays for is uncertain."""
+    warnings, means, best = [], prepared.trial.means, prepared.scaling.scale.best
+    if options.best is None and not prepared.scaling.has_floor:
+        warnings.append(
+            f"The whole reward is paid at {spec.measure.format_score(0)}, which is a guess. Set `best` (--best) to the "
+            "value of a perfect model."
+        )
+    if (error := 2 * means.std() / len(means) ** 0.5) > NOISY * abs(means.mean() - best):
+        warnings.append(
+            f"Your module's {spec.measure.name} is known only to within {error:.2g}, so the reward for a gain may be "
+            f"off by {error / abs(means.mean() - best):.0%}. Use more samples in each call of evaluate."
+        )
+    return warnings
 
 
 def _check_network(folder: Path, network: Network | None) -> list[str]:

@@ -130,7 +130,7 @@ class Signature:
 
         def run_in_halves(*batches: Array) -> tuple[Array, ...]:
             halves = np.array_split(range(len(batches[0])), 2)
-            results = [list_arrays(flat(*(x[[0, 0, *rows]] for x in batches))).values() for rows in halves]
+            results = [list_arrays(flat(*(_add_two_rows(x, rows) for x in batches))).values() for rows in halves]
             return tuple(np.concatenate([y[2:] for y in parts]) for parts in zip(*results, strict=True))
 
         found, expected = list_arrays(self._functions["_adapt"](run_in_halves)(**call)), self.model.run(call)
@@ -204,6 +204,12 @@ def _lay_out(arrays: Mapping[Keys, Any], samples: tuple[int, ...], axes: Sequenc
         rest = shape if axis is None else shape[:axis] + shape[axis + len(samples) :]
         layouts.append(Layout(path, axis, rest, bool(np.iscomplexobj(array))))
     return layouts
+
+
+def _add_two_rows(batch: Array, rows: Array) -> Array:
+    """Return these rows after two others, which must not affect their results."""
+    other = batch[:1] / 2 if batch.dtype.kind == "f" else batch[-1:]
+    return np.concatenate([other, batch[[0, *rows]]])
 
 
 def _list_constants(call: Arguments) -> dict[str, object]:

@@ -13,13 +13,14 @@ from zarathustra.formats.architecture import CPU
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator  # noqa: TID251
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
+from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 
 ONE: Final = Micro(1_000_000)
 NANO: Final = 10**9
 USUAL: Final = 0.9  # a gain counts as detected if this fraction of evaluations accepts it
-DOUBLINGS: Final = range(12)  # gains to try, as doublings of `min_gain`
+DOUBLINGS: Final = range(14)  # gains to try, as doublings of `min_gain`
 MORE: Final = (1, 2, 4, 8)  # multiples of the project's rounds to try
 COMMON: Final = 0.999  # the quantile of the losses that `loss_range` should cover
 
@@ -57,6 +58,10 @@ def advise(
     """
     samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
     other = champion if neighbour is None else Pool.of([neighbour])
+    if other.losses is None and find_score_scale(evaluator) and other.scores.mean() < champion.scores.mean() < 0:
+        # A trained model's neighbour can be far worse, and its scores then vary far more than a real challenger's.
+        shrunk = other.scores * champion.scores.mean() / other.scores.mean()
+        other = replace(other, scores=shrunk.astype(other.scores.dtype))
 
     def detects_gain(gain: Micro, rule: Rule) -> bool:
         score = float(champion.scores.mean()) + gain

@@ -135,6 +135,8 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         raise Invalid(Reason.BAD_TERMS, "open_blocks: the project would close before its baseline is scored; raise it")
     measure, baseline = spec.measure, mean_score([one for run in runs for one in run.scores])
     headroom = measure.find_headroom(baseline)
+    if headroom is None and measure.is_best_assumed:
+        return [f"The baseline beats {measure.format_score(0)}, which counts as perfect: create the project again."]
     best = Micro(MAX_SCORE_MICRO if headroom is None else baseline + headroom)
     bounds = []
     for run in runs:

@@ -226,6 +226,8 @@ def _describe_scoring(
         rows = {"baseline": f"{test} on the hidden test set{also}"}
     else:
         rows = _describe_preflight(tried, project.measure)
+        if project.spec.has_own_module:  # its terms are derived, and a larger min_gain would rule out later progress
+            del rows["suggested"]
     terms, time = project.terms, f"{tried.needed_blocks} blocks of {block_seconds:.3g} s"
     if project.has_network_tasks:
         blocks = f"operators need {time}, and the network allows {terms.attempt_blocks * terms.max_attempts:,}"
@@ -301,18 +303,14 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
 def _describe_advice(advice: Advice, measure: Measure) -> dict[str, str]:
     found = "no gain" if advice.found_gain is None else f"a gain of {measure.format_gain(advice.found_gain)}"
     fitting = [
-        "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}{_show_unit(advice.min_gain, measure)}",
+        "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}",
         "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",
     ]
     loss_range = "" if advice.loss_range is None else f"; loss_range {advice.loss_range:g} covers the losses"
     return {
-        "detects": f"{found} in 9 of 10 tasks, with your terms; the rounds' skew is {advice.skew:+.1f} (normal: 0)",
+        "detects": f"{found} in 9 of 10 evaluations; the rounds' skew is {advice.skew:+.1f} (normal: 0)",
         "suggested": (" or ".join(filter(None, fitting)) or "a baseline that leaves more to gain") + loss_range,
     }
-
-
-def _show_unit(gain: Micro, measure: Measure) -> str:
-    return "" if abs(measure.factor) == 1 else f" (a gain of {measure.format_gain(gain)} in {measure.name})"
 
 
 def _describe_public_rows(report: CheckReport) -> dict[str, str]:

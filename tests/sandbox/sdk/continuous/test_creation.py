@@ -157,6 +157,19 @@ def test_evaluator_may_call_the_model_in_any_way_that_torch_allows(create):
     torch.testing.assert_close(zarathustra.load_champion(Recurrent(), "project").state_dict(), module.state_dict())
 
 
+class Centered(nn.Linear):
+    def forward(self, x):
+        return super().forward(x) - super().forward(x).mean()
+
+
+def test_module_for_one_sample_is_accepted_and_its_noisy_score_is_named(create):
+    source = "def evaluate(model, rng): return abs(model(rng.normal(size=2))) * rng.normal() ** 2"
+    draft, _ = create(source, Centered(2, 2), best=0)
+
+    assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5)
+    assert "known only to within" in draft.warnings[0]
+
+
 class LearnedStart(nn.Linear):
     def forward(self, x, state=None):
         return super().forward(x) + (self.bias if state is None else state)

@@ -50,6 +50,7 @@ EXAMPLES = frozenset(
         "data.safetensors",
         "model.safetensors",
         "base.safetensors",
+        "sample.safetensors",
         "preprocessing.json",
         "tokenizer.json",
         "brief.md",

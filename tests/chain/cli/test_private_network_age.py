@@ -78,7 +78,7 @@ class Lab:
         if user in KEYS:
             environ |= {"ZARATHUSTRA_KEY_FILE": f"{user}.json", "ZARATHUSTRA_KEY_PASSWORD_FILE": "password"}
         for command in commands:
-            environ["XDG_CACHE_HOME"] = str(home / f"cache-{len(self.counts)}")
+            environ |= {"XDG_CACHE_HOME": str(home / f"cache-{len(self.counts)}")}
             with self.counting(f"{user}: {command.partition(' --join')[0]}"):
                 invoke = asyncio.to_thread(CliRunner().invoke, cli, shlex.split(command), env=environ)
                 running = asyncio.ensure_future(invoke)

@@ -70,7 +70,8 @@ def validate_evaluator(file: OwnFile, options: ContinuousOptions) -> None:
         why = f"{file.path.name} must define a function evaluate(model, rng), or generate(rng, n)"
         raise Invalid(Reason.BAD_EVALUATOR, why)
     if options.metric is None:
-        raise Invalid(Reason.BAD_SETTING, f"{file.path.name} has no evaluate(model, rng): name a metric, such as mse")
+        why = f"{file.path.name} has no evaluate(model, rng): define it, or name a metric of {supervised.OPTIONS}"
+        raise Invalid(Reason.BAD_SETTING, why)
     if options.higher_is_better not in (None, supervised.find_metric(options.metric).is_higher_better):
         raise Invalid(Reason.BAD_SETTING, f"{options.metric} itself decides whether higher is better: leave that out")
 
@@ -83,7 +84,7 @@ def prepare_evaluator(
     metric = None if file.find_function("evaluate") else supervised.find_metric(options.metric or "")
     if metric:
         file = _add_metric(file, model, architecture, metric, declared)
-    trial = score_in_torch(file, signature, declared.get("LOSS_RANGE", inf))
+    trial = score_in_torch(file, signature, options.metric, declared.get("LOSS_RANGE", inf))
     scaling = _choose_scaling(file, trial, metric, options)
     settings = limits.derive_settings(trial.rounds, scaling, declared)
     samples, calls = int(settings["SAMPLES"]), int(settings["CALLS"])

@@ -85,7 +85,7 @@ class TrialRound:
     needs_adapter: bool  # whether the operators' model could not take a call as it is
 
 
-def run_round(evaluator: OwnFile, signature: Signature, key: bytes) -> TrialRound:
+def run_round(evaluator: OwnFile, signature: Signature, key: bytes, metric: str | None) -> TrialRound:
     """Run the owner's `evaluate` on the test data that operators generate from this key."""
     rows, checksum, needs_adapter, started = [], 0, False, time.thread_time()
 
@@ -98,13 +98,18 @@ def run_round(evaluator: OwnFile, signature: Signature, key: bytes) -> TrialRoun
         needs_adapter |= list(map(np.shape, list_arrays(args).values())) != [one.shape for one in batches]
         return signature.model.run(call)
 
-    values = evaluator.run_seeded(key, lambda names, rng: _parse_result(names["evaluate"](record, rng)))
+    values = evaluator.run_seeded(key, lambda names, rng: _parse_result(names["evaluate"](record, rng), metric))
     if not rows:
         raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
     return TrialRound(values, rows, time.thread_time() - started, checksum, needs_adapter)
 
 
-def _parse_result(result: object) -> Array:
+def _parse_result(result: object, metric: str | None) -> Array:
+    if isinstance(result, dict):
+        if metric not in result:
+            why = f"evaluate returns several metrics: choose one of {', '.join(map(str, result))} with `metric`"
+            raise Invalid(Reason.BAD_SETTING, why)
+        result = result[metric]
     if isinstance(result, tuple) or (values := np.asarray(result)).dtype.kind not in "fiub" or not values.size:
         found = f"{result.size} values of {result.dtype}" if isinstance(result, np.ndarray) else type(result).__name__
         raise Invalid(Reason.BAD_SCORE, f"evaluate must return one real loss per sample, or one number; found {found}")

@@ -182,10 +182,10 @@ def _iter_candidates(model: TorchModel, call: Arguments) -> Iterator[Signature]:
     """Yield the possible layouts, likeliest first. In the last, the whole call is one sample."""
     result = model.run(call)
     inputs, outputs = list_arrays(call), list_arrays(result)
-    if not inputs or not outputs:
-        why = (
-            f"the module must take arrays and return tensors, alone or in a tuple or dict, not {type(result).__name__}"
-        )
+    if not inputs:
+        raise Invalid(Reason.BAD_SHAPE, "the model is called without an array: give it an input, which it may ignore")
+    if not outputs:
+        why = f"the module must return a tensor, or a tuple or dict of tensors, not a {type(result).__name__}"
         raise Invalid(Reason.BAD_SHAPE, why)
     first = np.shape(next(iter(inputs.values())))
     # The example tells how many axes count the samples. A linear layer accepts any number of them.

@@ -26,6 +26,7 @@ EXPRESSIONS: Final = {
     "f1": 'WHOLE_ROUND["f1"](outputs, target)',
     "auroc": 'WHOLE_ROUND["auroc"](outputs, target)',
 }
+OPTIONS: Final = ", ".join(METRICS[name].option for name in EXPRESSIONS)
 TO_LOGITS: Final = {
     TrainingLoss.BINARY_PROBABILITIES: "np.log(outputs.clip(1e-30)) - np.log((1 - outputs).clip(1e-30))",
     TrainingLoss.CLASS_PROBABILITIES: "np.log(outputs.clip(1e-30))",
@@ -51,8 +52,7 @@ def find_metric(name: str) -> Metric:
     for metric in metrics:
         if wanted in (metric.name, metric.option.replace("-", "_")):
             return metric
-    options = ", ".join(metric.option for metric in metrics)
-    raise Invalid(Reason.BAD_SETTING, f"the metric must be one of {options}. For {name}, define evaluate(model, rng)")
+    raise Invalid(Reason.BAD_SETTING, f"the metric must be one of {OPTIONS}. For {name}, define evaluate(model, rng)")
 
 
 def add_evaluate(evaluator: OwnFile, model: TorchModel, data: Sequence[Array], metric: Metric, samples: int) -> OwnFile:

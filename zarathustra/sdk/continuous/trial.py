@@ -43,10 +43,12 @@ class TorchTrial:
         return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
 
 
-def score_in_torch(evaluator: OwnFile, signature: Signature, highest_loss: float) -> TorchTrial:
+def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float) -> TorchTrial:
     """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
     seed = Seed(secrets.token_bytes(32))
-    first, *others = [run_round(evaluator, signature, sub_seed(seed, number)[:16]) for number in range(MIN_ROUNDS)]
+    first, *others = [
+        run_round(evaluator, signature, sub_seed(seed, number)[:16], metric) for number in range(MIN_ROUNDS)
+    ]
     if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
         raise Invalid(
             Reason.BAD_EVALUATOR,

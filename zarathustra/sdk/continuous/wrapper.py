@@ -24,7 +24,8 @@ ZARATHUSTRA_SCORE = {scale}
 
 def _scaled_losses(model, rng):
     """Return each sample's distance from the best value, in the unit of on-chain scores."""
-    values = _np.atleast_1d(_np.asarray(own_evaluate({model}, rng), float))
+    result = own_evaluate({model}, rng)
+    values = _np.array(result[ZARATHUSTRA_SCORE["name"]] if isinstance(result, dict) else result, float, ndmin=1)
     values = values.reshape(len(values), -1).mean(axis=1){clip}
     return (values - ZARATHUSTRA_SCORE["best"]) * ZARATHUSTRA_SCORE["scale"]
 

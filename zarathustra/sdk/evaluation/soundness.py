@@ -136,7 +136,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
     measure, baseline = spec.measure, mean_score([one for run in runs for one in run.scores])
     headroom = measure.find_headroom(baseline)
     if headroom is None and measure.is_best_assumed:
-        return [f"The baseline beats {measure.format_score(0)}, which counts as perfect: create the project again."]
+        return [f"The baseline beats {measure.format_score(0)}, which counts as perfect: choose another `best`."]
     best = Micro(MAX_SCORE_MICRO if headroom is None else baseline + headroom)
     bounds = []
     for run in runs:
@@ -145,7 +145,9 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
             is_doubtful = measure.best is None and 0 <= -baseline < terms.min_gain
             return ["A winner needs a score above 0. If yours is a negated loss, lower min_gain."] * is_doubtful
     fix = "Use more samples or rounds, a smaller loss range, or a harder problem"
-    if max(bounds) > 0:
+    if spec.has_own_module:
+        fix = "Create the project again from these weights, with more samples in each round if this error remains"
+    elif max(bounds) > 0:
         fix = f"Set min_gain well below {max(bounds) / ONE:f} in terms.toml, or scale the losses up"
     elif baseline >= best:
         fix = "Scores have six decimals, so scale tiny losses up, or choose a harder problem"

@@ -9,7 +9,7 @@ from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Micro
+from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro
 from zarathustra.formats.measures import ONE, Ceilings, Measure
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import OpenArchitecture
@@ -281,7 +281,9 @@ def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = No
 
 
 def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
-    show = measure.format_value
+    def show(score: Micro) -> str:
+        return measure.format_value(score) + (" (clipped)" if abs(score) == MAX_SCORE_MICRO else "")
+
     low, high = sorted((tried.lowest_score, tried.highest_score), key=measure.to_value)
     scores = f"{show(low)} to {show(high)}"
     untrained = [

@@ -121,13 +121,13 @@ class Heads(nn.Module):
         return {"z": self.line(x)[:, 0], "a": self.line(x).sigmoid()}
 
 
-def test_evaluator_gets_a_dictionary_of_outputs_as_the_module_returns_it(create):
+def test_module_and_evaluator_may_return_dictionaries(create):
     source = """
         def evaluate(model, rng):
             x = rng.normal(size=(8, 1))
-            return model(x)["z"] / x[:, 0] + model(0 * x)["a"][:, 0]
+            return {"other": 1, "error": model(x)["z"] / x[:, 0] + model(0 * x)["a"][:, 0]}
     """
-    assert create(source, Heads())[0].operator_score == pytest.approx(2.5)
+    assert create(source, Heads(), metric="error")[0].operator_score == pytest.approx(2.5)
 
 
 class Recurrent(nn.Module):

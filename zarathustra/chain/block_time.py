@@ -19,7 +19,7 @@ REMEASURE_SECONDS: Final = 3_600.0  # a private chain's administrator can change
 
 
 class EthereumBlocks(int):
-    """A default period in blocks of twelve seconds. Unlike a number that a user chose, it follows the block time."""
+    """A period of time in blocks of twelve seconds. Unlike a plain number of blocks, it follows the block time."""
 
 
 class BlockTime:
@@ -40,7 +40,7 @@ class BlockTime:
 
 
 async def fetch_period(rpc: Rpc, blocks: int) -> int:
-    """Return a project's period in this chain's blocks. Only a default, which is `EthereumBlocks`, is converted."""
+    """Return a project's period in this chain's blocks. Only `EthereumBlocks` are converted."""
     return await BlockTime(rpc).scale(blocks) if isinstance(blocks, EthereumBlocks) else blocks
 
 

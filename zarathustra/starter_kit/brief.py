@@ -3,6 +3,7 @@
 import re
 import shlex
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Final
 
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
@@ -274,6 +275,7 @@ class Brief:
     released_by: str = ""  # the URL of the relayer that keeps the test set
     has_own_module: bool = False  # whether entries are state dicts of the owner's torch module
     block_seconds: float = 12.0
+    closes_at: datetime | None = None  # the expected time of the block `open_until`
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -349,7 +351,8 @@ def _list_facts(brief: Brief) -> dict[str, str]:
     licence = re.sub("[`|]", "", brief.licence).strip()  # the owner's text must not end its code span or its cell
     if not brief.is_competition:
         gain = f"{brief.min_gain}, as a lower confidence bound"
-        terms = {"minimum improvement": gain, "bond": brief.bond, "open until block": f"{brief.open_until:,}"}
+        until = f"{brief.open_until:,}" + (f" (about {brief.closes_at:%Y-%m-%d})" if brief.closes_at else "")
+        terms = {"minimum improvement": gain, "bond": brief.bond, "open until block": until}
         facts |= {"champion": brief.champion_score, **terms}
     else:
         when = "lent by the relayer" if brief.is_free else "only if you claim a gain"

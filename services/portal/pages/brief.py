@@ -17,7 +17,7 @@ from services.portal.pages.metric import find_metric
 from services.portal.pages.server import PageServer
 from services.portal.projection.prizes import build_prize
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.clock import read_clock
+from services.portal.projection.reads.clock import ChainClock, read_clock
 from services.portal.schemas import Competition, DataSource, Project
 from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
@@ -47,9 +47,9 @@ class Briefs:
         """Return a function from the portal's URL to a project's brief, as Markdown."""
         form, clock = await queries.read_parameters_form(connection, project.project_id), await read_clock(connection)
         has_own_module = form is not None and form.is_state_dict
-        return partial(self._write, project, has_own_module=has_own_module, block_seconds=clock.block_seconds)
+        return partial(self._write, project, has_own_module=has_own_module, clock=clock)
 
-    def _write(self, project: Project, portal_url: str, *, has_own_module: bool, block_seconds: float) -> bytes:
+    def _write(self, project: Project, portal_url: str, *, has_own_module: bool, clock: ChainClock) -> bytes:
         terms, about, metric = project.terms, project.about, find_metric(project)
         brief = Brief(
             project_id=ProjectId(project.project_id),
@@ -74,7 +74,8 @@ class Briefs:
             wheel_url=portal_url + WHEEL_PATH,
             is_private=self.is_private,
             has_own_module=has_own_module,
-            block_seconds=block_seconds,
+            block_seconds=clock.block_seconds,
+            closes_at=clock.estimate(project.open_until),
         )
         return write_brief(self._add_competition(brief, project, project.competition) if project.competition else brief)
 

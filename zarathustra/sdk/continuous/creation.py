@@ -9,7 +9,6 @@ import torch
 
 from zarathustra.converters.modules import convert_module
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.dates import format_duration
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.drafting.options import LICENCE
@@ -129,7 +128,7 @@ def _describe_scoring(spec: ProjectSpec, prepared: PreparedEvaluator, baseline: 
     direction = "lower" if scale.scale > 0 else "higher"
     clipping = "operators compare the means of the rounds, so there is no LOSS_RANGE"
     if declared.loss_range:
-        clipping = f"LOSS_RANGE clips samples that are over {declared.loss_range / abs(scale.scale):.3g} from perfect"
+        clipping = f"LOSS_RANGE clips samples that are over {declared.loss_range / abs(scale.scale):.4g} from perfect"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
     return {
         "baseline": f"{scale.name} {in_torch:.6g} in torch, and {as_operator:.6g} as operators compute it",
@@ -144,7 +143,8 @@ def _describe_terms(terms: Terms, spec: ProjectSpec, offer: Offer) -> dict[str, 
     return {
         "reward": f"{show(terms.max_reward)} for a perfect model, and in proportion for any gain from {min_gain}",
         "deposit": f"{show(terms.pool)} for rewards and {show(terms.budget)} for fees; you get back what is left",
-        "open for": format_duration(round(terms.open_blocks * offer.market.block_seconds)),
+        "open for": offer.duration,
+        "licence": spec.metadata.licence,
     }
 
 
@@ -166,7 +166,7 @@ def _check_price(spec: ProjectSpec, prepared: PreparedEvaluator, options: Contin
 
 def _check_network(folder: Path, network: Network | None) -> list[str]:
     if network is None:
-        return ["No network is configured, so the fee and the periods in terms.toml assume Ethereum's defaults."]
+        return ["No network is configured, so the fee and the operators' time limit assume Ethereum's defaults."]
     if ARCHITECTURE_4 not in network.formats:
         return [f"You cannot publish this until your network lists the format {ARCHITECTURE_4}."]
     return check_architecture_support(folder, network)

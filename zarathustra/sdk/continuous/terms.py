@@ -9,6 +9,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH
+from zarathustra.core.formatting.dates import format_duration
 from zarathustra.core.project import MAX_OPEN_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
@@ -40,7 +41,7 @@ reward_rule = "linear"
 reward_rate = "{rate}"
 max_reward = "{reward}"
 pool = "{pool}"  # submissions stop once this is below max_reward; you get back what is not won
-min_gain = {min_gain:.6f}  # a proven gain below {shown_min_gain} in {name} earns nothing
+min_gain = {min_gain:.6f}  # in the on-chain score; a proven gain below {shown_min_gain} in {name} earns nothing
 worse_tolerance = {worse_tolerance:.6f}  # a model that is provably worse by more than this loses its bond
 
 fee = "{fee}"  # operators earn this for each evaluation
@@ -49,11 +50,11 @@ budget = "{budget}"  # pays the fees of the baseline and of the winners; you get
 
 rounds = {rounds}  # how often the evaluator runs for each model
 tolerance = {tolerance:.6f}  # how far two operators' scores may differ
+open_blocks = "{duration}"  # how long the project takes submissions, from its publication
 
 # These periods assume a block every {block_seconds:.3g} seconds.
 attempt_blocks = {attempt_blocks}  # for one operator to score a submission
 reveal_blocks = {reveal_blocks}  # for a contributor to reveal its model
-open_blocks = {open_blocks}  # for submissions, counted from publication
 """
 
 
@@ -62,7 +63,7 @@ class Offer:
     """The owner's reward and duration. `market` has the network's token, prices and block time."""
 
     reward: Wei
-    open_blocks: int
+    duration: str
     market: Options
 
 
@@ -73,10 +74,10 @@ async def fetch_offer(reward: str, duration: Deadline, network: Network | None, 
         raise Invalid(Reason.BAD_TERMS, "the reward must be more than 0")
     now = int(time.time())
     market = await adapt_options(Options(deadline=parse_deadline(duration, now=now), prize=reward), network, connect)
-    if (blocks := ceil((market.deadline - now) / market.block_seconds)) > MAX_OPEN_BLOCKS:
+    if (market.deadline - now) / market.block_seconds > MAX_OPEN_BLOCKS:
         days = int(MAX_OPEN_BLOCKS * market.block_seconds / 86_400)
         raise Invalid(Reason.BAD_TERMS, f"a project can stay open for at most {days} days on this network")
-    return Offer(amount, blocks, market)
+    return Offer(amount, format_duration(market.deadline - now).replace(",", ""), market)
 
 
 def write_terms(offer: Offer, measure: Measure, baseline: Micro, *, rounds: int, work: int, seconds: float) -> bytes:
@@ -108,5 +109,5 @@ def write_terms(offer: Offer, measure: Measure, baseline: Micro, *, rounds: int,
         block_seconds=market.block_seconds,
         attempt_blocks=count_blocks_for_work(work, market.block_seconds),
         reveal_blocks=min(MAX_REVEAL_BLOCKS, ceil(REVEAL_SECONDS / market.block_seconds)),
-        open_blocks=offer.open_blocks,
+        duration=offer.duration,
     ).encode()

@@ -15,15 +15,18 @@ from dataclasses import fields
 from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
 from functools import partial
+from math import ceil
 from types import MappingProxyType
 from typing import Any, Final
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, EthereumBlocks
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.competition import BUDGET_FEES
 from zarathustra.core.config_files import parse_toml
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, ETH_UNITS, MAX_AMOUNT, Token, is_token_symbol, split_amount
+from zarathustra.core.formatting.dates import UNITS
 from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRule
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
@@ -248,6 +251,16 @@ def _parse_count(name: str, value: object) -> int:
     return value
 
 
+def _parse_period(name: str, value: object) -> int:
+    """Parse a number of blocks, or a time such as "30 days", which `publish` converts at its chain's block time."""
+    if not isinstance(value, str) or value.strip().isdecimal():
+        return _parse_count(name, value)
+    found = re.fullmatch(r"([0-9]{1,9}) (\w+?)s?", value.strip())
+    if found is None or found[2] not in dict(UNITS):
+        raise _bad_value_error(name, value, 'a number of blocks, or a time such as "30 days"')
+    return EthereumBlocks(ceil(int(found[1]) * dict(UNITS)[found[2]] / ETHEREUM_BLOCK_SECONDS))
+
+
 def _parse_payment(name: str, value: object, currency: Token) -> Wei:
     if type(value) is not int and not isinstance(value, str):
         raise _bad_value_error(name, value, 'an amount such as "0.05 ETH"')
@@ -331,6 +344,7 @@ _PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(
         **dict.fromkeys(("guaranteed", "full_gain"), _parse_share),
         "baseline_loss": partial(_parse_score, highest=MAX_GAIN // MICRO),
         **dict.fromkeys(("margin", "min_gain", "worse_tolerance", "tolerance"), _parse_score),
+        **dict.fromkeys(("open_blocks", "gate_blocks"), _parse_period),
         "reward_rule": _parse_rule,
         "deadline": _parse_deadline,
         "owner_pays_misses": _parse_flag,

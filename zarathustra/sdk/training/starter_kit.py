@@ -3,17 +3,19 @@
 import re
 from collections.abc import Mapping
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, Token
-from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.formatting.dates import LAST_SECOND, format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.files.user_files import write_file
@@ -92,11 +94,14 @@ async def build_starter_kit(
         return {}
     offer = await fetch_best_offer(reader, project_id, measure)
     obstacle, token = offer.obstacle, await reader.tokens.fetch(project.token)
+    head, block_seconds = await fetch_head(reader.rpc), await fetch_block_seconds(reader.rpc)
+    closes_s = head.timestamp_s + (project.open_until - head.number) * block_seconds
     brief = replace(
         _build_brief(project_id, project, about, measure, token, offer.reward),
         is_private=reader.network.is_private,
         has_own_module=spec.has_own_module,
-        block_seconds=await fetch_block_seconds(reader.rpc),
+        block_seconds=block_seconds,
+        closes_at=datetime.fromtimestamp(min(closes_s, LAST_SECOND), UTC),
     )
     if spec.has_open_architecture:
         limits = spec.open_architecture

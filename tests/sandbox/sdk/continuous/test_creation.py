@@ -10,6 +10,7 @@ import torch
 from torch import nn
 
 import zarathustra
+from zarathustra.chain.block_time import EthereumBlocks
 from zarathustra.cli.main import main
 from zarathustra.core.promotion import LEVEL, compute_gain, mean_score
 from zarathustra.files.weights import encode_weights
@@ -81,6 +82,7 @@ def test_tiny_losses_are_paid_in_proportion_and_the_owners_names_keep_their_mean
     assert project.artefacts.spec.python_evaluator.loss_range
     assert project.artefacts.spec.metadata.description == "A line."
     assert project.terms.open_blocks == 72_000
+    assert isinstance(project.terms.open_blocks, EthereumBlocks)  # so it is ten days on any chain
     assert project.terms.pool >= 2 * project.terms.max_reward  # or the first win would end the project
 
 

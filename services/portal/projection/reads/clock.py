@@ -14,6 +14,7 @@ from services.portal.projection.views import to_time
 SLOT_SECONDS: Final = 12.0  # Ethereum's block time, assumed until the portal has measured one
 MAX_SECONDS: Final = 100 * 365 * 86_400  # an owner can choose a block so far away that no datetime holds it
 RECENT_EVENTS: Final = 64
+MISSED_SLOTS: Final = 0.05  # as a share of a span
 MIN_SPAN_BLOCKS: Final = 32  # timestamps are whole seconds, so a shorter span is too imprecise
 
 _EVENTS: Final = select(facts).where(facts.c.block_number.is_not(None), facts.c.is_live)
@@ -54,4 +55,6 @@ async def read_clock(connection: AsyncConnection) -> ChainClock:
     times |= {first_block: first_ms, block: block_ms}
     spans = [(start, end) for start, end in pairwise(sorted(times)) if end - start >= MIN_SPAN_BLOCKS]
     intervals_ms = [(times[end] - times[start]) / (end - start) for start, end in ((first_block, block), *spans)]
-    return ChainClock(block, to_time(block_ms), min(ms for ms in intervals_ms if ms > 0) / 1_000)
+    seconds = min(ms for ms in intervals_ms if ms > 0) / 1_000
+    is_whole = seconds % 1 < MISSED_SLOTS * seconds  # slots last whole seconds, but a short span may have missed one
+    return ChainClock(block, to_time(block_ms), seconds // 1 if is_whole else seconds)

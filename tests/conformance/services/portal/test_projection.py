@@ -552,3 +552,14 @@ async def test_outage_does_not_lengthen_the_block_time(tmp_path: Path) -> None:
         async with database.write() as connection:
             await connection.execute(state.update().values(block_number=1_000, block_ms=4 * 10**12))
             assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK
+
+
+async def test_few_missed_slots_do_not_lengthen_the_block_time(tmp_path: Path) -> None:
+    chain = MarketChain()
+    chain.mine(*publish())
+    async with open_database(f"sqlite:///{tmp_path}/a") as database:
+        await take(database, chain.records)
+        async with database.write() as connection:
+            later = {"block_number": state.c.block_number + 1_000, "block_ms": state.c.block_ms + 12_200_000}
+            await connection.execute(state.update().values(**later))
+            assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK

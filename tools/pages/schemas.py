@@ -352,6 +352,7 @@ def build_metadata() -> Schema:
                 "description": "whether an account's best public score counts by default",
             },
             "releaseKey": {"type": "string", "description": "the X25519 public key for encrypted entries, as 0x…"},
+            "hostGrades": {"type": "boolean", "description": "whether a class's host can read the entries that count"},
             "releasedBy": {"type": "string", "description": "the URL of the relayer that releases the test set"},
             "leaderboard": {
                 "type": "object",

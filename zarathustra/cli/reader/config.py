@@ -23,6 +23,7 @@ from zarathustra.cli.context import (
     load_context_profile,
 )
 from zarathustra.cli.lazy import LazyCommands
+from zarathustra.cli.renamed import F, old_flag
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.accounts.profiles import (
@@ -65,14 +66,19 @@ class NetworkSourceType(PlainFileType):
 
 NETWORK_SOURCE: Final = NetworkSourceType(exists=True, dir_okay=False)
 NetworkSource = Path | NetworkFile
-private_option: Final = click.option(
-    "--private",
-    is_flag=True,
-    is_eager=True,  # NETWORK_SOURCE reads it
-    expose_value=False,
-    callback=lambda context, _parameter, value: context.meta.update({IS_PRIVATE: value}),
-    help="Accept a private network, whose servers may be on your intranet and use plain HTTP.",
-)
+
+
+def private_option(command: F) -> F:
+    """Add --allow-private-network, whose value goes to the context's `meta[IS_PRIVATE]`."""
+    option = click.option(
+        "--allow-private-network",
+        is_flag=True,
+        is_eager=True,  # NETWORK_SOURCE reads it
+        expose_value=False,
+        callback=lambda context, _parameter, value: context.meta.update({IS_PRIVATE: value}),
+        help="Accept a private network, whose servers may be on your intranet and use plain HTTP.",
+    )
+    return option(old_flag("--private", "allow_private_network")(command))
 
 
 @click.group()

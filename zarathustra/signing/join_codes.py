@@ -11,6 +11,7 @@ import re
 from base64 import b32decode, b32encode
 from dataclasses import dataclass
 from typing import Final
+from urllib.parse import unquote
 
 from zarathustra.core.competition import Admission
 from zarathustra.core.digests import Domain, invitation_digest, join_digest
@@ -24,7 +25,14 @@ from zarathustra.signing.keys import EcdsaSecretKey
 KEY_LENGTH: Final = 32
 CHECKSUM_LENGTH: Final = 3  # makes 100 bytes with the key and the signature, so base32 needs no padding
 CODE_PATTERN: Final = re.compile(r"join-([0-9]{1,13})-([a-z2-7]{160})")
-LINK_PATTERN: Final = re.compile(r"<?(https?://[^#?]+)/projects/[0-9]+/enter[^#]*#([^>]*)>?")
+LINK_PATTERN: Final = re.compile(
+    r"[\W_]*(?P<website>https?://[^#?]+)/projects/[0-9]+/enter"
+    r"(?:[^#]*#|[^#]*?%23)"  # mail scanners can escape the `#`, and the rest of the fragment with it
+    r"(?P<code>[a-z0-9-]*[a-z0-9])"
+    r"(?:(?:&|&amp;|%26)name(?P<equals>=|%3D)(?P<name>[^#&]*[^\W_])?)?"
+    r"[\W_]*",  # the brackets and punctuation of the sentence around the link
+    re.IGNORECASE,
+)
 
 
 @dataclass(frozen=True)
@@ -46,16 +54,36 @@ class JoinCode:
         checksum = keccak(prefix.encode() + content)[:CHECKSUM_LENGTH]
         return prefix + b32encode(content + checksum).decode().lower()
 
-    def to_link(self, website: str) -> str:
-        """Return the join link. The code is in the URL's fragment, which browsers send to no server."""
-        return f"{website.rstrip('/')}/projects/{self.project_id}/enter#{self.encode()}"
+    def to_link(self, website: str, name: str = "") -> str:
+        """Return the join link. The code and the student's name are in the fragment, which browsers never send."""
+        link = f"{website.rstrip('/')}/projects/{self.project_id}/enter#{self.encode()}"
+        return f"{link}&name={_escape(name)}" if name else link
+
+
+def _escape(name: str) -> str:
+    """Percent-encode all but ASCII letters and digits, so that a link never ends in punctuation."""
+    return re.sub(rb"[^A-Za-z0-9]", lambda found: b"%%%02X" % ord(found[0]), name.encode()).decode()
 
 
 def parse_join_link(text: str) -> tuple[str, JoinCode]:
     """Return a link's website and code. The Invalid(BAD_KEY) never quotes the text."""
+    found = _match_link(text)
+    return found["website"], parse_join_code(found["code"])
+
+
+def parse_link_name(text: str) -> str:
+    """Return the student's name in a link, without control characters, or "" if the link has no name."""
+    found = _match_link(text)
+    name = unquote(found["name"] or "")
+    if found["equals"] != "=":  # the whole fragment was escaped once more
+        name = unquote(name)
+    return "".join(filter(str.isprintable, " ".join(name.split())))
+
+
+def _match_link(text: str) -> re.Match[str]:
     if (found := LINK_PATTERN.fullmatch("".join(text.split()))) is None:
         raise Invalid(Reason.BAD_KEY, "this is not a whole join link, which ends in /enter#join-…: copy it again")
-    return found[1], parse_join_code(found[2])
+    return found
 
 
 def parse_join_code(text: str) -> JoinCode:

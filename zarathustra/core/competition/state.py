@@ -115,6 +115,11 @@ class Competition:
         return f"Competition({', '.join(f'{name}={text}' for name, text in shown.items())})"
 
     @property
+    def is_by_invitation(self) -> bool:
+        """Whether an entrant needs a join code. The contract then limits the entries that count to `slots`."""
+        return self.slots > 0
+
+    @property
     def has_check(self) -> bool:
         """Whether operators check the test set before claims open. If not, the competition runs as in 0.3.0."""
         return self.details.version >= CHECKED_VERSION

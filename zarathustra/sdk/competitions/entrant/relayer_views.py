@@ -9,9 +9,9 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.relaying.responses import (
     ENCRYPTING_PROTOCOL,
-    PROTOCOL,
     AccountStatus,
     Entry,
     EntryState,
@@ -53,7 +53,7 @@ class RelayerView:
     @property
     def is_current(self) -> bool:
         """Whether the relayer applies `select_counting`. One of 0.5.0 keeps the latest three uploads."""
-        return self.info.protocol >= PROTOCOL
+        return get_relayer_release(self.info.protocol).applies_counting_rule
 
     @property
     def held(self) -> set[bytes]:

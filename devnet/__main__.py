@@ -15,15 +15,16 @@ from pathlib import Path
 
 from rich.console import Console
 
+from devnet.arguments import build_parser
 from devnet.chaos.fleet import build_fleet
-from devnet.chaos.run import MIN_SECONDS, Load, print_report, run_chaos
+from devnet.chaos.run import Load, print_report, run_chaos
 from devnet.competition import choose_period, prepare
 from devnet.demo import MISBEHAVIOUR, run_demo
 from devnet.faucet import fund
 from devnet.monitoring import PROGRAM, start_prometheus
 from devnet.network import build_specs, run_devnet, start_services
 from devnet.parts.chain import ChainError
-from devnet.parts.chains import CHAINS, DEFAULT_CHAIN
+from devnet.parts.chains import DEFAULT_CHAIN
 from devnet.paths import RUNS, name_run
 from devnet.resume import SITES, claim_directory, keep_devnet
 from devnet.running.memory import sample_memory
@@ -42,23 +43,7 @@ def main() -> int:
 
     The status is 0 if all checks passed, 1 if one failed, 2 if no chain is available, and 130 after Ctrl-C.
     """
-    parser = argparse.ArgumentParser(prog="zarathustra devnet", description=__doc__)
-    parser.add_argument("command", choices=("demo", "up", "fund", "chaos"))
-    parser.add_argument("address", nargs="?", help="fund: the account that gets test ETH")
-    parser.add_argument(
-        "--directory", type=Path, help=f"folder of the run, which `up` resumes (default: a new one below {RUNS})"
-    )
-    parser.add_argument("--monitoring", action="store_true", help="also start Prometheus, which must be installed")
-    parser.add_argument("--chain", choices=CHAINS, help=f"default: {DEFAULT_CHAIN}")
-    parser.add_argument("--separate-evaluators", action="store_true", help="up: one evaluator for each operator")
-    parser.add_argument(
-        "--sites", type=int, choices=(1, 2, 3), help=f"up: how many brokers, stores and gateways (default: {SITES})"
-    )
-    chaos_options = parser.add_argument_group("chaos")
-    chaos_options.add_argument("--operators", type=int, default=3, help="the first one has replicas")
-    chaos_options.add_argument("--contributors", type=int, default=8, help="each has one submission at a time")
-    chaos_options.add_argument("--rate", type=float, default=1.0, help="maximum submissions per second")
-    chaos_options.add_argument("--seconds", type=float, default=180.0, help=f"duration; at least {MIN_SECONDS:g}")
+    parser = build_parser()
     arguments = parser.parse_args()
     if arguments.monitoring and shutil.which(PROGRAM) is None:
         parser.error(f"--monitoring needs {PROGRAM}, which is not installed")

@@ -1,12 +1,30 @@
-"""The few commands that an entrant and a host need, which --help shows before all others."""
+"""The few commands that each role needs, which --help shows before all others."""
 
 from collections.abc import Mapping
 from typing import Final
 
 import click
 
+from zarathustra.cli.help_layout import SectionedGroup
+
 # The shortest path of each role, in order.
 FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
+    "To pay for better weights, as an owner": {
+        "config init --network URL": "Create your account. URL is a network's website.",
+        'project init FOLDER --module FILE:CLASS \\\n      --evaluator FILE --reward "1 ETH"': (
+            "Package your PyTorch module and its test."
+        ),
+        "project check FOLDER": "Test it as operators will, for free.",
+        "project publish FOLDER": "Deposit the reward, and open for submissions.",
+        "project watch NUMBER": "Follow the improvements.",
+    },
+    "To earn rewards, as a contributor": {
+        "config init --network URL": "Create the account that pays your bonds.",
+        "project pull NUMBER": "Download the champion and a training script.",
+        "submission dry-run NUMBER FILE": "Score your weights, for free.",
+        "submission submit NUMBER FILE": "Pay the bond, and have operators score them.",
+        "account withdraw": "Collect your reward and your bond.",
+    },
     "To enter a competition": {
         "network add NAME URL": "Connect. URL is the competition's website.",
         "project list": "Find a competition and its number.",
@@ -28,7 +46,7 @@ FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
 }
 
 
-class FirstStepsGroup(click.Group):
+class FirstStepsGroup(SectionedGroup):
     """A command group whose --help starts with its share of the first steps. The top level shows all of them."""
 
     def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

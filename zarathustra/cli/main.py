@@ -1,4 +1,4 @@
-"""Host machine-learning competitions, enter them, and run the network that scores them."""
+"""Pay for verified improvements in machine learning, earn by making them, or run the network that verifies them."""
 
 import sys
 from collections.abc import Mapping, Sequence
@@ -71,10 +71,9 @@ class Messages(FileIO):
 class Program(FirstStepsGroup):
     """The top-level click group."""
 
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """List the commands with their summaries, without importing them."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, summary) for name, (_, summary) in PLACES.items()])
+    def list_summaries(self) -> Mapping[str, str]:
+        """Return the commands' summaries without importing the commands."""
+        return {name: summary for name, (_, summary) in PLACES.items()}
 
 
 @click.group(

@@ -22,9 +22,10 @@ from zarathustra.cli.administrator.markets import deploy as deploy_market
 from zarathustra.cli.administrator.operations import cancel, execute, operations
 from zarathustra.cli.administrator.params import params
 from zarathustra.cli.administrator.roles import check, roles
+from zarathustra.cli.help_layout import SectionedGroup
 
 
-@click.group()
+@click.group(cls=SectionedGroup)
 def admin() -> None:
     """Deploy and administer the contracts: admission of operators, parameters, pausing and disputes.
 

@@ -24,6 +24,7 @@ from zarathustra.cli.administrator.address import ADDRESS_OPTIONS, address_optio
 from zarathustra.cli.administrator.deploy import echo_step, finish_deployment
 from zarathustra.cli.administrator.private import create_private
 from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, json_option, optional_account_options
+from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.hosting import image_option, normalize_domain
 from zarathustra.cli.reader.config import adopt_network
 from zarathustra.core.errors import Invalid
@@ -40,7 +41,7 @@ PRIVATE: Final = "private"
 PUBLIC_OPTIONS: Final = ("operators", "public_rpc_urls", "rpc_url_file", "preset", "usdc", "key_file")
 
 
-@click.command()
+@click.command(cls=SectionedCommand)
 @click.argument("domain")
 @click.option(
     "--chain",
@@ -71,7 +72,7 @@ PUBLIC_OPTIONS: Final = ("operators", "public_rpc_urls", "rpc_url_file", "preset
     type=click.Choice(["production", "test"]),
     default="production",
     show_default=True,
-    help="`test` needs only small amounts, and has short delays. Mainnet refuses it.",
+    help="The amounts and delays. Those of `test` are small, so mainnet refuses it.",
 )
 @click.option("--parameters", type=FILE, help="A TOML file with the roles and parameters that differ from the preset.")
 @click.option("--usdc", type=ADDRESS, help="The token to call USDC on a test chain. Default: Circle's, on Sepolia.")

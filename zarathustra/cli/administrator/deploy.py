@@ -28,6 +28,7 @@ from zarathustra.cli.context import (
     echo_command_result,
     json_option,
 )
+from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import WriteFile, reserve_file
@@ -87,7 +88,7 @@ class Outputs:
         return write
 
 
-@click.command()
+@click.command(cls=SectionedCommand)
 @click.argument("parameters", type=FILE)
 @click.option("--rpc-url", "rpc_urls", multiple=True, required=True, help="An RPC node's URL. Can be repeated.")
 @click.option(

@@ -22,13 +22,14 @@ from zarathustra.chain.reader import CenterParameters
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.cli.administrator.calls import call_options, make_call, read_verified
 from zarathustra.cli.context import ADDRESS, StrictIntRange, echo_command_result, json_option, network_file_option
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.administration.calls import format_time
 from zarathustra.sdk.network.config import NetworkFile
 
 
-@click.group()
+@click.group(cls=SectionedGroup)
 def params() -> None:
     """Show and change the contracts' parameters."""
 

@@ -26,6 +26,7 @@ from zarathustra.cli.context import (
     signing_options,
 )
 from zarathustra.cli.contributor.session import tickets_option
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.history_gaps import build_gap_warning
 from zarathustra.cli.reader.config import IS_PRIVATE, NETWORK_SOURCE, NetworkSource, private_option
 from zarathustra.cli.running import act, read
@@ -56,7 +57,7 @@ token_option = click.option(
 )
 
 
-@click.group()
+@click.group(cls=SectionedGroup)
 def account() -> None:
     """Back up or restore your account, show its balance, and withdraw prizes."""
 

@@ -41,6 +41,7 @@ from zarathustra.cli.contributor.signed import send, sign
 from zarathustra.cli.contributor.write_up import write_up
 from zarathustra.cli.errors import find_status
 from zarathustra.cli.first_steps import FirstStepsGroup
+from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions
@@ -99,7 +100,7 @@ for command in (
     submission.add_command(command)
 
 
-@submission.command()
+@submission.command(cls=SectionedCommand)
 @click.argument("project_id", type=ID)
 @model_argument
 @entry_options

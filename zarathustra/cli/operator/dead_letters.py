@@ -16,6 +16,7 @@ from zarathustra.bus.kafka.reading import fetch_records, iter_topic
 from zarathustra.bus.records import Delivery, Header
 from zarathustra.bus.topics import group_topics
 from zarathustra.cli.context import echo_json, echo_rows, format_time, json_option
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.operator.topics import load_access
 from zarathustra.cli.output import echo_plain
 from zarathustra.core.errors import Invalid, escape
@@ -26,7 +27,7 @@ ROW = "{name:<12}  {time:<16}  {reason:<24}  {source}"
 STREAM = "aggregator."  # this consumer group has no retry topic, because it would reject the same record again
 
 
-@click.group("dead-letters")
+@click.group("dead-letters", cls=SectionedGroup)
 def dead_letters() -> None:
     """Inspect and replay the Kafka records that a service failed to process.
 

@@ -22,6 +22,7 @@ from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli import start
 from zarathustra.cli.context import AMOUNT, FILE, FOLDER, PASSWORD_FILE, Account, Steps, json_option
 from zarathustra.cli.extras import require_package
+from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.hosting import image_option, parse_domain
 from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.operator.stake import parse_stake, read_stake_token, run_with_account
@@ -63,7 +64,7 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
     return {name: value for name, _, value in (text.partition("=") for text in texts)}
 
 
-@click.command()
+@click.command(cls=SectionedCommand)
 @click.argument("folder", type=FOLDER, required=False)
 @click.option(
     "--for",

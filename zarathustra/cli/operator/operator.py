@@ -2,6 +2,7 @@
 
 import click
 
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.operator.backing import back, read, share, slash
 from zarathustra.cli.operator.doctor import doctor
 from zarathustra.cli.operator.gateway import set_gateway
@@ -21,7 +22,7 @@ from zarathustra.cli.operator.stake import (
 from zarathustra.cli.operator.votes import export_votes, import_votes
 
 
-@click.group()
+@click.group(cls=SectionedGroup)
 def operator() -> None:
     """Set up and manage an operator: keys, stake, status and health checks."""
 

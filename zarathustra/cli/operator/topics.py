@@ -17,6 +17,7 @@ from zarathustra.bus.kafka.grants import (
 )
 from zarathustra.bus.topics import Profile, load_catalogue
 from zarathustra.cli.context import OPERATOR, echo_json, json_option
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import load_settings
@@ -27,7 +28,7 @@ def load_access() -> BusAccess:
     return load_settings(BusSettings, os.environ).bus_access
 
 
-@click.group(invoke_without_command=True)
+@click.group(cls=SectionedGroup, invoke_without_command=True)
 @click.option(
     "--profile",
     type=click.Choice([profile.value for profile in Profile]),

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from zarathustra.cli.context import FILE, FOLDER, ID, load_context_profile
+from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.output import (
     echo_json,
     echo_plain,
@@ -90,7 +91,7 @@ class MetricType(click.Choice[str]):
         return str(value) if has_module else super().convert(value, param, ctx)
 
 
-@click.command()
+@click.command(cls=SectionedCommand)
 @click.argument("folder", type=FOLDER)
 @module_options
 @click.option(

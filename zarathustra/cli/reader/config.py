@@ -22,6 +22,7 @@ from zarathustra.cli.context import (
     json_option,
     load_context_profile,
 )
+from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.lazy import LazyCommands
 from zarathustra.cli.renamed import F, old_flag
 from zarathustra.core.errors import Invalid
@@ -81,7 +82,7 @@ def private_option(command: F) -> F:
     return option(old_flag("--private", "allow_private_network")(command))
 
 
-@click.group()
+@click.group(cls=SectionedGroup)
 def config() -> None:
     """Manage profiles, each of which saves a network and a key."""
 
@@ -204,6 +205,7 @@ def keep_password_command(account: Account, as_json: bool) -> None:
 
 
 @click.group(
+    cls=SectionedGroup,
     commands=LazyCommands(
         {
             "create": "zarathustra.cli.administrator.create:create",
@@ -213,7 +215,7 @@ def keep_password_command(account: Account, as_json: bool) -> None:
             "upgrade": "zarathustra.cli.administrator.private:upgrade",
             "bootstrap": "zarathustra.cli.administrator.private:bootstrap",
         }
-    )
+    ),
 )
 def network() -> None:
     """Join, list, create and administer networks."""

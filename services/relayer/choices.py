@@ -16,8 +16,9 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.codec import decode, encode
+from zarathustra.relaying.codes import Refusal
 from zarathustra.relaying.messages import ChoiceRequest, require_signer
-from zarathustra.relaying.responses import LATER_CHOICE, Entry, EntryState
+from zarathustra.relaying.responses import Entry, EntryState
 from zarathustra.signing.join_codes import validate_admission
 
 CONFIRMATIONS: Final = 12  # blocks for which a registration is watched, in case a reorg removes it
@@ -54,7 +55,7 @@ class Choices:
         if choice == latest:
             return False
         if choice.sequence <= latest.sequence:
-            raise Invalid(Reason.BAD_ARGUMENT, LATER_CHOICE)
+            raise Refusal.LATER_CHOICE.build_error()
         if not current.sequence or request.admission:
             await self._validate_code(snapshot, request)
         digest = self._context.digests.choice(project_id, choice)

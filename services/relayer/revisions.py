@@ -11,7 +11,7 @@ from services.relayer.context import Context
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
-from zarathustra.relaying.responses import LATER_MESSAGE
+from zarathustra.relaying.codes import Refusal
 
 MAX_CLOCK_SKEW: Final = 86_400
 
@@ -37,7 +37,7 @@ def replacing(context: Context, subject: str, known: Revision | None, new: Revis
     database = context.database
     validate_time(new.time, known.time if known else None, context.now)
     if database.read_row("SELECT 1 FROM superseded WHERE time = ? AND text_hash = ?", *_identify(subject, new)):
-        raise Invalid(Reason.BAD_ARGUMENT, LATER_MESSAGE)
+        raise Refusal.LATER_MESSAGE.build_error()
     with database.transaction():
         yield
         if known and known.time == new.time and known.text != new.text:
@@ -50,7 +50,7 @@ def validate_time(time: int, latest: int | None, now: int) -> None:
     if abs(time - now) > MAX_CLOCK_SKEW:
         raise Invalid(Reason.BAD_ARGUMENT, "the message's time is more than a day off: check your clock")
     if latest is not None and time < latest:
-        raise Invalid(Reason.BAD_ARGUMENT, LATER_MESSAGE)
+        raise Refusal.LATER_MESSAGE.build_error()
 
 
 def _identify(subject: str, revision: Revision) -> tuple[int, bytes]:

@@ -6,8 +6,8 @@ from services.relayer.policy import decline
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.codes import Refusal
 from zarathustra.relaying.messages import MAX_REVOCATIONS, Revocation, SignedCode, require_signer, revocation_digest
-from zarathustra.relaying.responses import REVOKED
 
 
 async def accept_revocation(context: Context, snapshot: Snapshot, request: Revocation) -> None:
@@ -45,4 +45,4 @@ async def require_not_revoked(
     """Raise Invalid(BAD_ARGUMENT) if an account, or the code that it shows, is revoked."""
     revoked = await fetch_revoked(context, snapshot)
     if account in revoked or (code and code.code in revoked):
-        raise Invalid(Reason.BAD_ARGUMENT, REVOKED)
+        raise Refusal.REVOKED.build_error()

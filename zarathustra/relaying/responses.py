@@ -8,7 +8,6 @@ from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, We
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
 
 LATER_CHOICE: Final = "the account has signed a later choice"  # a refusal after which clients try again
-LATER_MESSAGE: Final = "the account has signed a later message"  # another one
 REVOKED: Final = "the host has replaced this join link: ask for your new one"
 ENCRYPTING_PROTOCOL: Final = 2  # of 0.5.0: adds quotes, encrypted entries, payees and invitations
 PROTOCOL: Final = 3  # adds signed terms, picks, and uploads ahead of an invited account's choice
@@ -258,9 +257,13 @@ class Ranking:
 
 @dataclass(frozen=True)
 class Names:
-    """Display names, each with its account's signature."""
+    """Display names, each with its account's signature.
+
+    `names` are unique at the relayer. Those `in_classes` are not, so they must be shown only in a class.
+    """
 
     names: tuple[NameRequest, ...]
+    in_classes: tuple[NameRequest, ...] = ()
 
 
 @dataclass(frozen=True)

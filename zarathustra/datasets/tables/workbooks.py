@@ -1,7 +1,8 @@
 """Reads Excel and OpenDocument workbooks with python-calamine."""
 
+import csv
 from collections.abc import Sequence
-from io import BytesIO
+from io import BytesIO, StringIO
 from typing import Any
 
 import numpy as np
@@ -42,6 +43,15 @@ def read_workbook(content: bytes, request: Request) -> RawTable:
         rows = [(line, known.get(line, [""] * len(names))) for line in range(rows[0][0], rows[-1][0] + 1)]
     columns = [build_column(name, [values[position] for _, values in rows]) for position, name in enumerate(names)]
     return select_data(RawTable(pa.table(columns, names=names), np.array([line for line, _ in rows]), notes), request)
+
+
+def convert_first_sheet(content: bytes) -> tuple[str, list[str]]:
+    """Return the first visible sheet as CSV, with each row on the line of its number, and the other sheets' names."""
+    sheets, text = _read_sheets(content), StringIO()
+    rows = dict(next(iter(sheets.values()), ()))
+    for line in range(1, max(rows, default=0) + 1):
+        csv.writer(text).writerow(" ".join(format_value(value).split()) for value in rows.get(line, ()))
+    return text.getvalue(), list(sheets)[1:]
 
 
 def _read_sheets(content: bytes) -> dict[str, Rows]:

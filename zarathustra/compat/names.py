@@ -101,6 +101,12 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.chain.restaking.backings.READ_GAS": "zarathustra.compat.gas_limits.READ_GAS",
     "zarathustra.chain.restaking.backings.SLASH_GAS": "zarathustra.compat.gas_limits.SLASH_GAS",
     "zarathustra.chain.sending.transactions.TRANSFER_GAS": "zarathustra.compat.gas_limits.TRANSFER_GAS",
+    "zarathustra.sdk.competitions.entrant.preferences.ChoiceFile": (
+        "zarathustra.sdk.competitions.entrant.preferences.PreferencesFile"
+    ),
+    "zarathustra.sdk.competitions.entrant.preferences.RelayerChoice": (
+        "zarathustra.sdk.competitions.entrant.preferences.Preferences"
+    ),
     "zarathustra.sdk.operators.joining.REGISTER_GAS": "zarathustra.compat.gas_limits.REGISTER_GAS",
     "zarathustra.sdk.operators.joining.TRANSFER_GAS": "zarathustra.compat.gas_limits.TRANSFER_GAS",
     "zarathustra.sdk.operators.restaking.RESTAKE_GAS": "zarathustra.compat.gas_limits.RESTAKE_GAS",

@@ -106,7 +106,7 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     }
     if not project.max_reward:
         rows = {"competition": rows["competition"], terms.label: terms.describe()}
-    if competition.slots:
+    if competition.is_by_invitation:
         rows["invitation"] = f"you need a join code, and {competition.slots} of your entries can count"
     if competition.details.guaranteed:
         rows["cancelling"] = f"the host cannot cancel after {format_date(competition.details.cancel_until)}"

@@ -19,6 +19,7 @@ from zarathustra.cli.context import (
 )
 from zarathustra.cli.contributor.notices import INDENT
 from zarathustra.cli.contributor.session import tickets_option
+from zarathustra.cli.renamed import old_flag
 from zarathustra.cli.running import act, read
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.responses import Subscribed
@@ -55,7 +56,8 @@ def entry_options(command: F) -> F:
     @click.option("--name", help="The name that leaderboards show for your account.")
     @click.option("--note", default="", help="A public line about this entry, which lists of entries show.")
     @click.option("--notify", "contact", metavar="ADDRESS", help="An e-mail address or a webhook URL for reminders.")
-    @click.option("--private", "is_private", is_flag=True, help="Keep this entry's scores off the leaderboards.")
+    @click.option("--hide-scores", "is_private", is_flag=True, help="Keep this entry's scores off the leaderboards.")
+    @old_flag("--private", "is_private")
     @click.option(
         "--leave-with-relayer",
         "pay_to",

@@ -9,7 +9,8 @@ from typing import Final
 
 from zarathustra.core.types import Micro
 
-RELAYED_SLOTS: Final = 3  # entries that count at a relayer, in a competition that is open to everyone
+KEPT_PER_ACCOUNT: Final = 3  # entries that count at a relayer, in a competition that is open to everyone
+RELAYED_SLOTS: Final = KEPT_PER_ACCOUNT
 
 
 @dataclass(frozen=True)

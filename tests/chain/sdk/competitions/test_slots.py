@@ -19,6 +19,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.relaying.client import RelayedAccount
+from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.sdk.competitions.entrant import public_scores, registrar, registration
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
 from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView
@@ -106,7 +107,7 @@ async def test_older_relayer_stands_in_only_if_no_entry_loses_its_slot(machine, 
 
     original = registrar.fetch_views
     monkeypatch.setattr(registrar, "fetch_views", fetch_views)
-    monkeypatch.setattr(RelayerView, "is_current", False)
+    monkeypatch.setattr(RelayerView, "release", get_relayer_release(2))
     assert await gets_slot(machine, GOOD, **PAY_TO)
     with pytest.raises(Retry, match="bad gateway"):
         await machine.enter(0, BEST, **PAY_TO)
@@ -128,7 +129,7 @@ async def test_unencrypted_entry_is_stored_before_it_takes_a_slot(machine):
 @pytest.mark.parametrize("machine", [(CLASS, {})], indirect=True)
 async def test_private_entry_replaces_a_students_stored_one_only_on_request(machine):
     fetch_list = partial(fetch_entry_list, machine.open(0).reader, 1, machine.open(0).address)
-    with pytest.raises(Invalid, match="Leave out --private"):
+    with pytest.raises(Invalid, match="Leave out --hide-scores"):
         await machine.enter(0, BEST, is_private=True)
     assert "not stored" not in repr(await fetch_list())
     assert await gets_slot(machine, BEST, is_private=True, is_free=False)

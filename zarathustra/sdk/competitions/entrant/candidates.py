@@ -5,23 +5,27 @@ Relayers are untrusted. Picks need the account's signature, and one relayer's wo
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import Final, TypeAlias
 
 from zarathustra.core.competition import Choice
-from zarathustra.core.competition.counting import RELAYED_SLOTS, Candidate, select_counting
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, Candidate, select_counting
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Micro
 from zarathustra.relaying.messages import Digests, choose_sequence, require_signer
-from zarathustra.sdk.competitions.entrant.relayer_choice import RelayerChoice
+from zarathustra.sdk.competitions.entrant.preferences import Preferences
 from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView
 from zarathustra.sdk.submissions.tickets import Ticket
 
 MAX_CLOCK_SKEW_MS: Final = 86_400_000
 
+# The entries that an account wants to count, whatever it submits later. Only relayers keep picks; they are signed in
+# the shape of the contract's `Choice`.
+Picks: TypeAlias = Choice
 
-def find_picks(choice: RelayerChoice, views: Iterable[RelayerView]) -> Choice:
+
+def find_picks(preferences: Preferences, views: Iterable[RelayerView]) -> Picks:
     """Return the account's latest picks. Their sequence number is 0 if it has made none."""
-    found = [Choice(choice.pinned, choice.pinned_at or int(bool(choice.pinned)))]
+    found = [Picks(preferences.pinned, preferences.pinned_at or int(bool(preferences.pinned)))]
     for view in views:
         if signed := view.status.picks:
             with suppress(Invalid):
@@ -37,33 +41,39 @@ def find_latest_sequence(reported: Iterable[int]) -> int:
     return max((one for one in reported if 0 < one < limit), default=0)
 
 
-def list_scores(choice: RelayerChoice, tickets: Iterable[Ticket], views: Iterable[RelayerView]) -> dict[bytes, Micro]:
+def list_scores(
+    preferences: Preferences, tickets: Iterable[Ticket], views: Iterable[RelayerView]
+) -> dict[bytes, Micro]:
     """Return the entries' public scores. If relayers disagree, the highest counts, so that none can hide the best."""
     entries = [entry for view in views for entry in view.status.entries]
     reported = sorted((one.commitment, one.public_score) for one in entries if one.public_score is not None)
-    own = map(choice.get_candidate, tickets)
+    own = map(preferences.get_candidate, tickets)
     return dict(reported) | {one.commitment: one.public_score for one in own if one.public_score is not None}
 
 
-def list_kept(view: RelayerView, choice: RelayerChoice, tickets: Sequence[Ticket], picks: Choice) -> list[Ticket]:
+def list_kept(view: RelayerView, preferences: Preferences, tickets: Sequence[Ticket], picks: Picks) -> list[Ticket]:
     """Return the tickets that a relayer should keep in an open competition, beside those from other machines."""
-    own = {ticket: _find_candidate(view, choice, ticket) for ticket in tickets}
-    others = view.held - {one.commitment for one in own.values()} - set(choice.left)
-    latest = 0 if view.is_current else choose_sequence(0)  # a relayer of 0.5.0 does not tell the order
+    own = {ticket: _find_candidate(view, preferences, ticket) for ticket in tickets}
+    others = view.held - {one.commitment for one in own.values()} - set(preferences.left)
+    # If the relayer does not report the order, the other machines' entries count as the latest.
+    latest = 0 if view.release.applies_counting_rule else choose_sequence(0)
     foreign = [
         Candidate(one.commitment, one.sequence or latest, one.public_score)
         for one in view.status.entries
         if one.commitment in others
     ]
-    counts_best = choice.counts_best or view.offer.counts_best
-    kept = select_counting([*own.values(), *foreign], picks.commitments, slots=RELAYED_SLOTS, counts_best=counts_best)
+    counts_best = preferences.counts_best or view.offer.counts_best
+    kept = select_counting(
+        [*own.values(), *foreign], picks.commitments, slots=KEPT_PER_ACCOUNT, counts_best=counts_best
+    )
     return [ticket for ticket, candidate in own.items() if candidate.commitment in kept]
 
 
-def _find_candidate(view: RelayerView, choice: RelayerChoice, ticket: Ticket) -> Candidate:
-    local = choice.get_candidate(ticket)
+def _find_candidate(view: RelayerView, preferences: Preferences, ticket: Ticket) -> Candidate:
+    local = preferences.get_candidate(ticket)
     if (entry := view.find_entry(ticket)) is None:
         return local
-    sequence = entry.sequence if view.is_current and view.holds(ticket) else max(entry.sequence, local.sequence)
-    is_reported = entry.public_score is not None or (view.is_current and view.holds(ticket))
-    return Candidate(entry.commitment, sequence, entry.public_score if is_reported else local.public_score)
+    if view.release.applies_counting_rule and view.holds(ticket):  # its own facts decide what it keeps
+        return Candidate(entry.commitment, entry.sequence, entry.public_score)
+    public_score = local.public_score if entry.public_score is None else entry.public_score
+    return Candidate(entry.commitment, max(entry.sequence, local.sequence), public_score)

@@ -122,8 +122,8 @@ class Entrant:
                 entries = await self._fetch_entries()
                 is_staked = entries.is_bond_at_risk
                 is_waiting = until_final or is_staked
-                await self._relay.choose_by_balance(entries.competition)
-                position = await self._relay.attend(entries, await self._choose_position(entries))
+                await self._relay.set_payer_by_balance(entries.competition)
+                position = await self._relay.attend(entries, await self._find_position(entries))
                 self._tell(position)
                 if position.stage is Stage.CLAIMABLE:  # a claim that fails would keep the warnings from being shown
                     await self._warn(entries, position)
@@ -187,7 +187,7 @@ class Entrant:
         self._paths |= listed
         entries = await fetch_entries(reader, self._project_id, self._client.address, list(self._paths))
         self._may_have_claimed |= any(one.stage is Stage.VERIFYING and not one.is_free for one in entries.claimed)
-        entries = await self._check_sponsored_claims(entries.without_replaced(self._relay.choice.pending))
+        entries = await self._check_sponsored_claims(entries.without_replaced(self._relay.preferences.pending))
         if all(entries.registered_at.values()):
             return entries
         head = await reader.tasks.fetch_block_number()
@@ -216,12 +216,14 @@ class Entrant:
                 return claim.gain > gain or (claim.gain < gain and competition.phase is Phase.CLAIMS)
         return False
 
-    async def _choose_position(self, entries: Entries) -> Position:
+    async def _find_position(self, entries: Entries) -> Position:
         """Return the position to act on: that of a claim, unless a better model should be claimed first."""
-        position, competition, choice = entries.position, entries.competition, self._relay.choice
+        position, competition, preferences = entries.position, entries.competition, self._relay.preferences
         if not entries.has_prize:
-            return await self._choose_class_position(entries)
-        is_left = competition.is_released and (choice.is_free or choice.has_left)  # a relayer may have had the model
+            return await self._find_class_position(entries)
+        is_left = competition.is_released and (
+            preferences.is_free or preferences.has_left
+        )  # a relayer may have had the model
         if position.stage is Stage.MISSED and (is_left or self._models.has_test_set(competition)):
             with suppress(Invalid):  # the test set is unusable
                 return await self._explain_missing_claim(entries)
@@ -241,14 +243,16 @@ class Entrant:
         an account that pays its own way does not count on it, unless the market has no moves.
         """
         has_moves = self._client.reader.deployment.get_release(self._project_id).has_payer_claims
-        counted = [one for one in entries.claimed if not one.is_free or self._relay.choice.is_free or not has_moves]
+        counted = [
+            one for one in entries.claimed if not one.is_free or self._relay.preferences.is_free or not has_moves
+        ]
         gains = [one.claim.gain for one in counted if one.claim and one.ticket]
         return best.scores is None or any(gain >= best.scores.gain_lower_bound for gain in gains)
 
-    async def _choose_class_position(self, entries: Entries) -> Position:
+    async def _find_class_position(self, entries: Entries) -> Position:
         """Return the position in a competition without a prize. CLAIMABLE means that relayers can rank a model now."""
         position, competition = entries.position, entries.competition
-        public = [one for one in entries.registered if not self._relay.choice.is_private(one)]
+        public = [one for one in entries.registered if not self._relay.preferences.is_private(one)]
         if position.stage is not Stage.RANKED or competition.phase is not Phase.CLAIMS:
             return position
         if (best := await self._models.find_best(competition, public or entries.registered)) is None:
@@ -262,8 +266,10 @@ class Entrant:
         if best is None:
             return entries.position
         stages = {Stage.CLAIMABLE: Stage.MISSED, Stage.STANDING_BY: Stage.OUTRANKED}
-        choice = self._relay.choice
-        if (choice.is_free or choice.has_left) and entries.has_better_claim(best):  # relayers bond only their best
+        preferences = self._relay.preferences
+        if (preferences.is_free or preferences.has_left) and entries.has_better_claim(
+            best
+        ):  # relayers bond only their best
             stages[Stage.CLAIMABLE] = Stage.OUTRANKED
         return replace(best, stage=stages.get(best.stage, best.stage))
 
@@ -307,7 +313,7 @@ class Entrant:
             return False
         if position.stage is Stage.CLAIMABLE and (position.is_free or not position.has_prize):
             return False
-        if position.claim and position.is_free and self._relay.choice.is_free:
+        if position.claim and position.is_free and self._relay.preferences.is_free:
             if not await self._relay.must_reveal(position):
                 return False
         elif position.stage is Stage.VERIFYING:
@@ -332,7 +338,7 @@ class Entrant:
 
     async def _recover_from_revert(self, position: Position, error: Invalid) -> None:
         """Return if a keeper or another process was faster, or the phase has changed. Otherwise raise Retry."""
-        now = await self._choose_position(await self._fetch_entries())
+        now = await self._find_position(await self._fetch_entries())
         if (now.stage, now.ticket) != (position.stage, position.ticket):
             return
         # The market or its token is paused, it has too few operators, or the RPC node lags.
@@ -362,8 +368,8 @@ class Entrant:
 
     async def _report_score(self, entries: Entries) -> None:
         """Report the best model's score for the final ranking, once. An outage of the relayer is only a warning."""
-        competition, choice = entries.competition, self._relay.choice
-        tickets = [one for one in entries.registered if not choice.is_private(one)]
+        competition, preferences = entries.competition, self._relay.preferences
+        tickets = [one for one in entries.registered if not preferences.is_private(one)]
         if self._is_reported is not None or not (competition.is_released and tickets):
             return
         if entries.claimed and not any(self._models.get_scores(competition, one) for one in tickets):

@@ -161,7 +161,7 @@ async def _fetch_chain_entries(
         if claim.author == account:
             index = (await reader.market.fetch_stored_project(project_id)).champion_index
             won[claim.commitment] = (await reader.market.fetch_submission(project_id, index)).challenger_score
-    if competition.slots:
+    if competition.is_by_invitation:
         commitments = (await reader.holdout.fetch_choice(project_id, account)).commitments
     fetch = partial(reader.holdout.fetch_entry, project_id, account)
     times = {one: (await fetch(one)).registered_at for one in dict.fromkeys([*commitments, *won])}

@@ -10,8 +10,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.responses import REVOKED
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
+from zarathustra.relaying.codes import Refusal
+from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.revocations import fetch_revoked_accounts
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers, sign_in
@@ -28,9 +28,9 @@ async def open_join_link(client: Client, tickets: TicketFolder, code: JoinCode) 
         why = "this competition has a prize, and its host knows the link's key: use --join CODE with your own account"
         raise Invalid(Reason.BAD_ARGUMENT, why)
     if code.address in await fetch_revoked_accounts(reader, project_id):
-        raise Invalid(Reason.BAD_KEY, REVOKED)
+        raise Invalid(Reason.BAD_KEY, Refusal.REVOKED.text)
     await fetch_admission(client, project_id, code.encode())
-    ChoiceFile(reader, client.address, tickets, project_id).update(join_code=code.encode())
+    PreferencesFile(reader, client.address, tickets, project_id).update(join_code=code.encode())
 
 
 async def show_join_code(client: Client, project_id: ProjectId, join_code: str) -> None:

@@ -1,6 +1,6 @@
 """Leaves an entrant's models with relayers before the release, so that it never has to come back.
 
-The choice file says what the entrant wants the relayers to have. Only their responses say what they do have, and
+The preferences say what the entrant wants the relayers to have. Only their responses say what they do have, and
 whatever is missing is sent again.
 """
 
@@ -14,19 +14,19 @@ from typing import Final
 from zarathustra.chain.calls import FINALIZED, fetch_head, fetch_header
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.answers import Refused
-from zarathustra.core.competition import Choice, Phase, Stage
-from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
+from zarathustra.core.competition import Phase, Stage
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, describe_counting
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.release_key import encrypt_entry
-from zarathustra.sdk.competitions.entrant.candidates import find_latest_sequence, find_picks, list_kept
+from zarathustra.sdk.competitions.entrant.candidates import Picks, find_latest_sequence, find_picks, list_kept
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
 from zarathustra.sdk.competitions.entrant.payee import needs_withdrawal, send_payee
 from zarathustra.sdk.competitions.entrant.positions import Entries, Position, add_holders, fetch_entries
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
 from zarathustra.sdk.competitions.entrant.relayer_views import (
     WANTED_RELAYERS,
     RelayerView,
@@ -55,7 +55,7 @@ class Leaver:
 
     client: Client
     models: LocalModels
-    choice: RelayerChoice
+    preferences: Preferences
     entries: Entries
     notify: Notify
 
@@ -71,25 +71,25 @@ class Leaver:
         self, views: Sequence[RelayerView], errors: Sequence[ZarathustraError], submitted: Ticket | None
     ) -> list[RelayerView]:
         """As `leave`, given the result of `fetch_views`. By invitation, `submitted` need not be chosen yet."""
-        picks = find_picks(self.choice, views)
+        picks = find_picks(self.preferences, views)
         holders, refusals = await collect_holders(views, partial(self._supply, submitted, picks))
         errors = [*errors, *refusals]
         if not holders and (errors or submitted):
             raise choose_error(errors)
         if errors and len(holders) < WANTED_RELAYERS:
             self.notify(build_warning(f"Only one relayer has your entry: {choose_error(errors)}"))
-        if not self.entries.competition.slots:
+        if not self.entries.competition.is_by_invitation:
             self._report_dropped(views, holders, submitted)
         return holders
 
     async def sign_payee(self, view: RelayerView, *, is_new: bool = False) -> None:
         """Tell a relayer where to send the prize, if the entrant has named a wallet that the relayer lacks."""
-        payee = self.choice.payee
+        payee = self.preferences.payee
         if payee is None or (view.pays(payee.address) and not is_new):
             return
         other = view.status.payee if view.status.payee != payee.address else None
         # A withdrawal has no sequence number, so signing an old wish again would undo another machine's change.
-        if not other or self.choice.is_changing_payee or not needs_withdrawal(self.client, view):
+        if not other or self.preferences.is_changing_payee or not needs_withdrawal(self.client, view):
             try:
                 await send_payee(self.client, view, payee, self.notify)
             except Invalid as error:
@@ -101,7 +101,8 @@ class Leaver:
 
     async def put_unencrypted(self, view: RelayerView, ticket: Ticket, min_gain: Micro) -> None:
         """Send a model with its salt, and with permission to claim any gain of at least `min_gain`."""
-        if (is_private := self.choice.is_private(ticket)) and view.is_legacy:
+        is_private = self.preferences.is_private(ticket)
+        if is_private and not view.release.hides_private_scores:
             self.notify(build_warning(f"The relayer {view.url} runs 0.4.0, and shows even private scores."))
         own = await get_commitments(self.client.reader, ticket.project_id).fetch_ticket_for(ticket, view.url)
         model = self.models.read_model(ticket)
@@ -109,58 +110,80 @@ class Leaver:
         await account.put_claim(own.project_id, model, own.parameters_cid, own.salt, min_gain, is_private=is_private)
 
     async def _supply(
-        self, submitted: Ticket | None, picks: Choice, view: RelayerView, holders: Sequence[RelayerView]
+        self, submitted: Ticket | None, picks: Picks, view: RelayerView, holders: Sequence[RelayerView]
     ) -> RelayerView | None:
-        if len(holders) < WANTED_RELAYERS or (self.choice.left and view.url == self.choice.url):
-            return await self._update(view, submitted, picks)
-        if view.held and not view.is_legacy:  # it may have stood in earlier, and must not pay an old wallet
+        is_trusted = bool(self.preferences.left) and view.url == self.preferences.url
+        if len(holders) < WANTED_RELAYERS or is_trusted:
+            return await self._update(view, submitted, picks) if self._should_hold(view, submitted, picks) else None
+        if view.held and view.release.takes_payees:  # it may have stood in earlier, and must not pay an old wallet
             await self.sign_payee(view)
         return None
 
-    async def _update(self, view: RelayerView, submitted: Ticket | None, picks: Choice) -> RelayerView | None:
-        """Send a relayer what it lacks. Return its new view, or None if it is not meant to have the models."""
-        list_wanted = partial(_list_wanted, choice=self.choice, entries=self.entries, picks=picks)
-        if submitted and not _may_have(view, self.choice, submitted):
-            return None
-        if not (submitted or list_wanted(view) or (view.is_current and view.held)):
-            return None
-        view, sent = await self._send_picks(view, picks), [submitted] if submitted else []
+    def _should_hold(self, view: RelayerView, submitted: Ticket | None, picks: Picks) -> bool:
+        """Return whether a relayer is meant to have the submitted model or, if there is none, any earlier one."""
         if submitted:
-            await self._protect(view, [one for one in list_wanted(view) if one != submitted])
-            await self._put(view, submitted, is_latest=True)
-            view = await self._send_picks(await view.refresh(), picks)
-        while ticket := next((one for one in list_wanted(view) if one not in sent and not view.holds(one)), None):
-            sent.append(ticket)
-            await self._put(view, ticket)
-            view = await self._send_picks(await view.refresh(), picks)  # an upload can replace another model
-        for ticket in [*list_wanted(view), *sent]:
-            if not (view.has_dropped(ticket) and view.held and not self.entries.competition.slots):
+            return _may_have(view, self.preferences, submitted)
+        return bool(self._list_wanted(view, picks)) or view.keeps_counting_entries
+
+    async def _update(self, view: RelayerView, submitted: Ticket | None, picks: Picks) -> RelayerView:
+        """Send a relayer the picks, the models and the payee that it lacks, and return its new view."""
+        view = await self._send_picks(view, picks)
+        sent: list[Ticket] = []
+        if submitted:
+            await self._protect_from_eviction(view, submitted, picks)
+            view = await self._upload(view, submitted, picks, is_latest=True)
+            sent.append(submitted)
+        # An upload can replace another model, so each new view decides what is still missing.
+        while missing := self._find_missing(view, picks, sent):
+            view = await self._upload(view, missing, picks)
+            sent.append(missing)
+        for ticket in [*self._list_wanted(view, picks), *sent]:
+            if not self._was_dropped_for_others(view, ticket):
                 view.require_held(ticket)
         await self.sign_payee(view, is_new=submitted is not None)
         return await view.refresh()
 
-    async def _send_picks(self, view: RelayerView, picks: Choice) -> RelayerView:
+    def _list_wanted(self, view: RelayerView, picks: Picks) -> list[Ticket]:
+        return _list_wanted(view, self.preferences, self.entries, picks)
+
+    def _find_missing(self, view: RelayerView, picks: Picks, sent: Sequence[Ticket]) -> Ticket | None:
+        return next((one for one in self._list_wanted(view, picks) if one not in sent and not view.holds(one)), None)
+
+    def _was_dropped_for_others(self, view: RelayerView, ticket: Ticket) -> bool:
+        """Return whether a relayer keeps other entries in place of this one. By invitation, only the chain decides."""
+        if self.entries.competition.is_by_invitation:
+            return False
+        return view.has_dropped(ticket) and bool(view.held)
+
+    async def _send_picks(self, view: RelayerView, picks: Picks) -> RelayerView:
         """Tell a relayer the picks that it has missed, before an upload could replace one of them."""
-        is_open, known = self.entries.competition.phase is Phase.REGISTRATION, view.status.picks
-        if not (is_open and view.is_current and view.held) or picks.sequence <= (known.picks.sequence if known else 0):
+        is_open = self.entries.competition.phase is Phase.REGISTRATION
+        accepts_picks = is_open and view.release.takes_picks and bool(view.held)
+        known_sequence = view.status.picks.picks.sequence if view.status.picks else 0
+        if not accepts_picks or picks.sequence <= known_sequence:
             return view
         await (await sign_in(self.client, view.client)).set_picks(view.project_id, picks)
         return await view.refresh()
 
-    async def _protect(self, view: RelayerView, wanted: Sequence[Ticket]) -> None:
-        """Send a full relayer of 0.5.0 the models again that should stay, because it deletes its oldest upload."""
-        if (
-            not (view.is_current or view.is_legacy or self.entries.competition.slots)
-            and len(view.held) >= RELAYED_SLOTS
-        ):
-            for ticket in filter(view.holds, wanted):
-                await self._put(view, ticket)
+    async def _protect_from_eviction(self, view: RelayerView, submitted: Ticket, picks: Picks) -> None:
+        """Upload the models again that should stay, if the submitted one would make the relayer delete its oldest."""
+        if self.entries.competition.is_by_invitation:
+            return
+        if view.release.evicts_oldest_upload and view.is_full:
+            for ticket in self._list_wanted(view, picks):
+                if ticket != submitted and view.holds(ticket):
+                    await self._put(view, ticket)
+
+    async def _upload(self, view: RelayerView, ticket: Ticket, picks: Picks, *, is_latest: bool = False) -> RelayerView:
+        """Send a model, and then the picks, which a relayer gets only once it has a model. Return its new view."""
+        await self._put(view, ticket, is_latest=is_latest)
+        return await self._send_picks(await view.refresh(), picks)
 
     async def _put(self, view: RelayerView, ticket: Ticket, *, is_latest: bool = False) -> None:
         reader, min_gain = self.client.reader, self.entries.project.min_gain
         if not view.offer.lends and not view.held:
             raise view.build_refusal(view.offer.detail)
-        if self.choice.trusts(view.url, ticket):
+        if self.preferences.trusts(view.url, ticket):
             await self.put_unencrypted(view, ticket, min_gain)
             return
         if (key := await fetch_release_key(reader, ticket.project_id)) is None:
@@ -168,14 +191,13 @@ class Leaver:
         if view.is_owner:
             self.notify(build_warning(OWNER_WARNING.format(url=view.url)))
         own = await get_commitments(reader, ticket.project_id).fetch_ticket_for(ticket, view.url)
-        is_private, model = self.choice.is_private(ticket), self.models.read_model(ticket)
+        is_private, model = self.preferences.is_private(ticket), self.models.read_model(ticket)
         work = await _fetch_work(reader, ticket.project_id, model)
         ciphertext = await asyncio.to_thread(encrypt_entry, key, model, own.salt)
         account = await sign_in(self.client, view.client)
-        # Another machine's clock may be ahead of this one's.
-        earlier = (one.sequence for one in view.status.entries if is_latest or one.commitment == own.commitment)
-        candidate, is_new = self.choice.get_candidate(ticket), is_latest or view.has_dropped(ticket)
-        candidate = replace(candidate, sequence=max(candidate.sequence, find_latest_sequence(earlier) + is_new))
+        candidate = self.preferences.get_candidate(ticket)
+        min_sequence = _compute_min_sequence(view, ticket, own.commitment, is_latest=is_latest)
+        candidate = replace(candidate, sequence=max(candidate.sequence, min_sequence))
         await account.put_encrypted(
             own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private, work=work, candidate=candidate
         )
@@ -192,10 +214,19 @@ class Leaver:
         if gone:
             text = (
                 f"{', '.join(lost) or 'an entry from another machine'}, which no longer counts. Relayers keep "
-                f"{describe_counting(RELAYED_SLOTS, counts_best=self.choice.counts_best)}, unless you pick others "
-                "with `submission choose`."
+                f"{describe_counting(KEPT_PER_ACCOUNT, counts_best=self.preferences.counts_best)}, unless you pick "
+                "others with `submission choose`."
             )
             self.notify(Notice("replaces", text, {"replaced": lost}))
+
+
+def _compute_min_sequence(view: RelayerView, ticket: Ticket, commitment: bytes, *, is_latest: bool) -> int:
+    """Return the lowest sequence number that an upload can have. Another machine's clock may be ahead of this one's."""
+    if is_latest:
+        return find_latest_sequence(one.sequence for one in view.status.entries) + 1
+    previous = find_latest_sequence(one.sequence for one in view.status.entries if one.commitment == commitment)
+    # A relayer takes a dropped entry back only with a later number, so that nobody can replay its first upload.
+    return previous + 1 if view.has_dropped(ticket) else previous
 
 
 def build_uncounted_warning(why: str) -> Notice:
@@ -217,18 +248,18 @@ async def fetch_relayed_position(reader: Reader, folder: TicketFolder, tickets: 
     """Read an account's position from the chain and the relayers, without sending anything."""
     project_id, account = tickets[0].project_id, tickets[0].contributor
     entries = (await fetch_entries(reader, project_id, account, tickets)).without_replaced()
-    choice, position = ChoiceFile(reader, account, folder, project_id).load(), entries.position
-    if position.stage is not Stage.REGISTERED or not choice.has_left:
-        return position if position.claim else replace(position, is_free=choice.is_free)
+    preferences, position = PreferencesFile(reader, account, folder, project_id).load(), entries.position
+    if position.stage is not Stage.REGISTERED or not preferences.has_left:
+        return position if position.claim else replace(position, is_free=preferences.is_free)
     views, _errors = await fetch_views(reader, project_id, account)
-    return await confirm_left(reader, position, views, choice, entries)
+    return await confirm_left(reader, position, views, preferences, entries)
 
 
 async def confirm_left(
-    reader: Reader, position: Position, views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries
+    reader: Reader, position: Position, views: Sequence[RelayerView], preferences: Preferences, entries: Entries
 ) -> Position:
     """Add to a position before the release whether the entrant can stay away."""
-    urls = [] if choice.is_changing_payee else _list_holders(views, choice, entries)
+    urls = [] if preferences.is_changing_payee else _list_holders(views, preferences, entries)
     return replace(add_holders(position, urls), is_provisional=bool(urls) and await _is_provisional(reader, entries))
 
 
@@ -243,30 +274,31 @@ async def _is_provisional(reader: Reader, entries: Entries) -> bool:
     return (await fetch_head(reader.rpc)).timestamp_s < registered_at + FINALITY_SECONDS
 
 
-def _list_holders(views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries) -> list[str]:
+def _list_holders(views: Sequence[RelayerView], preferences: Preferences, entries: Entries) -> list[str]:
     """Return the URLs of the relayers that can do without the entrant: they have its latest models and its wallet."""
-    needed = entries.registered if entries.competition.slots else entries.registered[-1:]
-    if not all(map(choice.is_left, needed)):
+    needed = entries.registered if entries.competition.is_by_invitation else entries.registered[-1:]
+    if not all(map(preferences.is_left, needed)):
         return []
-    wallet = choice.payee.address if choice.payee else None
+    wallet = preferences.payee.address if preferences.payee else None
     paying = [view for view in views if view.pays(wallet) or not entries.has_prize]
-    picks, elsewhere = find_picks(choice, views), set(() if needed else entries.chosen)
-    wanted = {view: _list_wanted(view, choice, entries, picks) for view in paying if view.held >= elsewhere}
+    picks, elsewhere = find_picks(preferences, views), set(() if needed else entries.chosen)
+    wanted = {view: _list_wanted(view, preferences, entries, picks) for view in paying if view.held >= elsewhere}
     return [
         view.url
         for view, tickets in wanted.items()
-        if (tickets or (view.is_current and view.held)) and all(map(view.holds, tickets))
+        if (tickets or view.keeps_counting_entries) and all(map(view.holds, tickets))
     ]
 
 
-def _list_wanted(view: RelayerView, choice: RelayerChoice, entries: Entries, picks: Choice) -> list[Ticket]:
-    """Return the registered models that a relayer should have. Those from other machines keep their slots."""
-    allowed = [ticket for ticket in entries.registered if _may_have(view, choice, ticket)]
-    if entries.competition.slots:
+def _list_wanted(view: RelayerView, preferences: Preferences, entries: Entries, picks: Picks) -> list[Ticket]:
+    """Return the registered models that a relayer should have. Those from other machines still count."""
+    allowed = [ticket for ticket in entries.registered if _may_have(view, preferences, ticket)]
+    if entries.competition.is_by_invitation:
         return allowed
-    unencrypted = [ticket for ticket in allowed if choice.trusts(view.url, ticket)]
-    return unencrypted + list_kept(view, choice, [one for one in allowed if one not in unencrypted], picks)
+    unencrypted = [ticket for ticket in allowed if preferences.trusts(view.url, ticket)]
+    return unencrypted + list_kept(view, preferences, [one for one in allowed if one not in unencrypted], picks)
 
 
-def _may_have(view: RelayerView, choice: RelayerChoice, ticket: Ticket) -> bool:
-    return choice.trusts(view.url, ticket) or (ticket.parameters_cid in choice.encrypted and not view.is_legacy)
+def _may_have(view: RelayerView, preferences: Preferences, ticket: Ticket) -> bool:
+    may_have_encrypted = ticket.parameters_cid in preferences.encrypted and view.release.takes_encrypted_entries
+    return may_have_encrypted or preferences.trusts(view.url, ticket)

@@ -20,7 +20,7 @@ from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.relaying.responses import WithdrawalState
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
+from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -42,7 +42,7 @@ class PrizeWallet:
     """One account's wallet in one competition. Every method is safe to repeat."""
 
     client: Client
-    file: ChoiceFile
+    file: PreferencesFile
     project_id: ProjectId
     notify: Notify
 
@@ -55,17 +55,17 @@ class PrizeWallet:
         if not project.max_reward or await self._is_settled(wallet):
             return
         await validate_receiver(reader.rpc, reader.deployment, self.project_id, project.token, wallet)
-        choice, current = self.file.load(), await self._fetch_current()
-        known = [one for one in (choice.payee, current) if one and one.sequence]
-        is_change = choice.is_changing_payee or await self._may_replace(wallet, known)
-        if is_change or current != choice.payee:
+        preferences, current = self.file.load(), await self._fetch_current()
+        known = [one for one in (preferences.payee, current) if one and one.sequence]
+        is_change = preferences.is_changing_payee or await self._may_replace(wallet, known)
+        if is_change or current != preferences.payee:
             sequence = choose_sequence(max((one.sequence for one in known), default=0))
             self.file.update(payee=Payee(wallet, sequence), is_changing_payee=is_change)
 
     async def confirm(self, *, may_pay: bool, should_wait: bool = True) -> None:
         """Put a changed or late wallet into effect, or raise. With `may_pay`, the account's own ETH is a fallback."""
-        choice, competition = self.file.load(), await self.client.reader.holdout.fetch_competition(self.project_id)
-        if (payee := choice.payee) is None or not (choice.is_changing_payee or competition.is_released):
+        preferences, competition = self.file.load(), await self.client.reader.holdout.fetch_competition(self.project_id)
+        if (payee := preferences.payee) is None or not (preferences.is_changing_payee or competition.is_released):
             return
         try:
             if await self._fetch_current() != payee and not await self._is_settled(payee.address):
@@ -82,13 +82,13 @@ class PrizeWallet:
 
     async def resume(self, *, has_claim: bool) -> None:
         """Go on with an unfinished change, also one that relayers took but never sent. A failure is only a warning."""
-        if (payee := (choice := self.file.load()).payee) is None:
+        if (payee := (preferences := self.file.load()).payee) is None:
             return
         try:
             current = await self._fetch_current() if has_claim else payee
             is_outdated = current.address != payee.address and 0 < current.sequence < payee.sequence
-            if choice.is_changing_payee or is_outdated:
-                await self.confirm(may_pay=not choice.is_free, should_wait=False)
+            if preferences.is_changing_payee or is_outdated:
+                await self.confirm(may_pay=not preferences.is_free, should_wait=False)
         except ZarathustraError as error:
             self.notify(build_warning(f"Submit your entry again with --pay-to, because {error.message}."))
 
@@ -129,7 +129,7 @@ class PrizeWallet:
             return
         claims = await client.reader.holdout.fetch_claims(self.project_id)
         has_claim = any(one.author == client.address and one.status is ClaimStatus.STANDING for one in claims)
-        takes_payee = self._has_payees and any(not view.is_legacy for view in informed)
+        takes_payee = self._has_payees and any(view.release.takes_payees for view in informed)
         needs_chain = has_claim and bool(takes_payee or current.sequence)
         will_hand_over = self.file.load().is_free and not has_claim  # `resume` sends the wallet with the model
         if not errors and not needs_chain and (informed or will_hand_over):
@@ -177,7 +177,8 @@ class PrizeWallet:
 
 def needs_withdrawal(client: Client, view: RelayerView) -> bool:
     """Return whether a relayer or its market is from 0.4.0, and takes a signed withdrawal instead of a payee."""
-    return view.is_legacy or not client.reader.deployment.get_release(view.project_id).has_payer_claims
+    market_takes_payees = client.reader.deployment.get_release(view.project_id).has_payer_claims
+    return not (view.release.takes_payees and market_takes_payees)
 
 
 async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: Notify) -> None:

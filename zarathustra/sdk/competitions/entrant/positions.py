@@ -251,7 +251,7 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
         for number, claim in enumerate(claims, start=1)
         if claim.author == author
     ]
-    chosen = (await reader.holdout.fetch_choice(project_id, author)).commitments if competition.slots else ()
+    chosen = (await reader.holdout.fetch_choice(project_id, author)).commitments if competition.is_by_invitation else ()
     return Entries(project_id, project, competition, registered_at, claims, claimed, bool(chosen), chosen=chosen)
 
 

@@ -7,7 +7,7 @@ from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.types import ZERO32, ProjectId
 from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
+from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.leaderboard_rows import post_predictions
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
@@ -20,16 +20,16 @@ class PublicScores:
     def __init__(self, client: Client, folder: TicketFolder, project_id: ProjectId) -> None:
         self._client = client
         self._project_id = project_id
-        self._file = ChoiceFile(client.reader, client.address, folder, project_id)
+        self._file = PreferencesFile(client.reader, client.address, folder, project_id)
         self._models = LocalModels(client.reader, folder, project_id)
         self._posted: dict[Ticket, tuple[Placement | None, bytes]] = {}
 
     async def post(self, ticket: Ticket) -> tuple[Placement | None, bytes]:
         """Return an entry's placement and the keccak of its predictions, or None and zeros if it gets no score."""
-        choice = self._file.load()
-        if ticket not in self._posted and not choice.is_private(ticket):
+        preferences = self._file.load()
+        if ticket not in self._posted and not preferences.is_private(ticket):
             entry = self._models.read_model(ticket), ticket.commitment
-            posted = await post_predictions(self._client, self._project_id, *entry, is_left=choice.is_left(ticket))
+            posted = await post_predictions(self._client, self._project_id, *entry, is_left=preferences.is_left(ticket))
             if posted[0]:
                 self._file.save_score(ticket, posted[0].score)
             self._posted[ticket] = posted

@@ -14,8 +14,8 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Micro, ProjectId
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
+from zarathustra.relaying.codes import Refusal
 from zarathustra.relaying.messages import choose_sequence
-from zarathustra.relaying.responses import LATER_CHOICE
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS
 from zarathustra.sdk.competitions.entrant.candidates import find_latest_sequence, find_picks, list_scores
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
@@ -23,8 +23,8 @@ from zarathustra.sdk.competitions.entrant.joining import fetch_admission, show_j
 from zarathustra.sdk.competitions.entrant.leaving import PICKED_OTHERS, Leaver, build_uncounted_warning
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
+from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.public_scores import PublicScores
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -47,8 +47,8 @@ NEEDS_WALLET: Final = (
     "(--leave-with-relayer where they cannot take it encrypted), or --pay to claim with it yourself"
 )
 NEEDS_RETURN: Final = (
-    "this entry would replace one that relayers score for you, and they do not get a private one. Leave out --private, "
-    "or add --pay and come back with it after the release"
+    "this entry would replace one that relayers score for you, and they do not get a private one. Leave out "
+    "--hide-scores, or add --pay and come back with it after the release"
 )
 SIGNED_CHOICE: Final = (
     "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
@@ -77,12 +77,13 @@ class Registrar:
         self._folder = folder
         self._project_id = project_id
         self._notify = notify
-        self._file = ChoiceFile(client.reader, client.address, folder, project_id)
+        self._file = PreferencesFile(client.reader, client.address, folder, project_id)
 
     async def register(self, ticket: Ticket) -> None:
         """Register a model. By invitation, it gets a slot if the competition's rule gives it one."""
-        if slots := (await self._reader.holdout.fetch_competition(self._project_id)).slots:
-            await self._take_slot(ticket, slots)
+        competition = await self._reader.holdout.fetch_competition(self._project_id)
+        if competition.is_by_invitation:
+            await self._take_slot(ticket, competition.slots)
             return
         if self._file.load().is_left(ticket):  # so that lists do not show it as counting before it is stored
             await self.scores.try_post(ticket)
@@ -91,8 +92,8 @@ class Registrar:
 
     async def register_copies(self, ticket: Ticket) -> None:
         """Register a commitment for each of two relayers, where the market needs that. A failure is only a warning."""
-        choice = self._file.load()
-        if choice.is_free or ticket.parameters_cid in choice.encrypted:
+        preferences = self._file.load()
+        if preferences.is_free or ticket.parameters_cid in preferences.encrypted:
             await get_commitments(self._reader, self._project_id).register_copies(ticket, self._register, self._notify)
 
     async def choose(self, commitments: tuple[bytes, ...], views: Sequence[RelayerView] = ()) -> None:
@@ -135,32 +136,34 @@ class Registrar:
 
         Relayers of 0.5.0 take it only afterwards, so they stand in for one that fails only if no entry loses its slot.
         """
-        choice = self._file.load()
-        if ticket.parameters_cid not in choice.encrypted:
-            views = [view for view in views if choice.trusts(view.url, ticket)]
-        current = [view for view in views if view.is_current]
-        are_all_older = bool(views) and not current and not any(isinstance(one, Retry) for one in errors)
-        if not choice.is_left(ticket) or are_all_older:
+        preferences = self._file.load()
+        if ticket.parameters_cid not in preferences.encrypted:
+            views = [view for view in views if preferences.trusts(view.url, ticket)]
+        storing_now = [view for view in views if view.release.stores_before_choice]
+        can_store_later = len(storing_now) < len(views)
+        is_any_down = any(isinstance(one, Retry) for one in errors)
+        must_store_later = can_store_later and not storing_now and not is_any_down
+        if not preferences.is_left(ticket) or must_store_later:
             return
         entries = await fetch_entries(self._reader, self._project_id, self._client.address, [ticket])
         leaver = Leaver(
-            self._client, LocalModels(self._reader, self._folder, self._project_id), choice, entries, self._notify
+            self._client, LocalModels(self._reader, self._folder, self._project_id), preferences, entries, self._notify
         )
         try:
-            await leaver.leave_with(current, errors, ticket)
+            await leaver.leave_with(storing_now, errors, ticket)
             self.stored.add(ticket)
         except ZarathustraError as error:
-            has_room = len({*entries.chosen, *wanted, ticket.commitment}) <= entries.competition.slots
-            if self._needs_holder and not (has_room and len(current) < len(views)):
+            has_free_slot = len({*entries.chosen, *wanted, ticket.commitment}) <= entries.competition.slots
+            if self._needs_holder and not (has_free_slot and can_store_later):
                 error.add_note(NOT_STORED)
                 raise
 
     def select(self, ordered: Sequence[bytes], views: Sequence[RelayerView], slots: int) -> tuple[bytes, ...]:
         """Apply the competition's rule to some commitments, of which the last is the latest."""
-        choice, scores = self._file.load(), self._list_scores(views)
+        preferences, scores = self._file.load(), self._list_scores(views)
         candidates = {one: Candidate(one, number, scores.get(one)) for number, one in enumerate(ordered)}
-        picks = find_picks(choice, views).commitments
-        return select_counting(candidates.values(), picks, slots=slots, counts_best=choice.counts_best)
+        picks = find_picks(preferences, views).commitments
+        return select_counting(candidates.values(), picks, slots=slots, counts_best=preferences.counts_best)
 
     def _list_scores(self, views: Sequence[RelayerView]) -> dict[bytes, Micro]:
         return list_scores(self._file.load(), list_tickets(self._client, self._folder, self._project_id), views)
@@ -221,15 +224,18 @@ class Registrar:
         self, ticket: Ticket, current: set[bytes], wanted: set[bytes], views: Sequence[RelayerView]
     ) -> None:
         """Raise if an entry would replace one that may be better, or a stored one without being stored itself."""
-        choice, held = self._file.load(), {one for view in views for one in view.held}
-        if not self._needs_holder or ticket.commitment in find_picks(choice, views).commitments:
+        preferences, held = self._file.load(), {one for view in views for one in view.held}
+        if not self._needs_holder or ticket.commitment in find_picks(preferences, views).commitments:
             return
         local = {one.commitment for one in list_tickets(self._client, self._folder, self._project_id)}
         dropped, is_added = current - wanted, ticket.commitment in wanted - current
         unknown = dropped - held - local - set(self._list_scores(views))
-        if unknown and len(views) < len(list_relayers(self._reader.network)):
+        is_any_down = len(views) < len(list_relayers(self._reader.network))
+        if unknown and is_any_down:
             raise Retry(Reason.RELAYER_FAILED, UNKNOWN_ENTRY)
-        if is_added and dropped & held and ticket.commitment not in held and not choice.is_left(ticket):
+        replaces_stored = is_added and bool(dropped & held)
+        will_be_stored = ticket.commitment in held or preferences.is_left(ticket)
+        if replaces_stored and not will_be_stored:
             has_prize = (await self._reader.market.fetch_stored_project(self._project_id)).max_reward > 0
             raise Invalid(Reason.BAD_ARGUMENT, NEEDS_WALLET if has_prize else NEEDS_RETURN)
 
@@ -313,9 +319,11 @@ class Registrar:
         raise Retry(Reason.RELAYER_FAILED, "the relayer has not registered your entry yet", relayer=relayer.url)
 
     async def _list_relayers(self) -> list[RelayerClient]:
-        choice = self._file.load()
+        preferences = self._file.load()
         return (
-            await list_relayers_of(self._reader.network, self._project_id, first=choice.url) if choice.is_free else []
+            await list_relayers_of(self._reader.network, self._project_id, first=preferences.url)
+            if preferences.is_free
+            else []
         )
 
     def _remember(self, url: str) -> None:
@@ -325,4 +333,4 @@ class Registrar:
 
 def _is_superseded(error: Invalid) -> bool:
     """Return whether the contract or a relayer has refused a choice because it knows a later one."""
-    return error.details.get("error") == "StaleSequence" or LATER_CHOICE in error.message
+    return error.details.get("error") == "StaleSequence" or Refusal.LATER_CHOICE.matches(error)

@@ -16,7 +16,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 from zarathustra.relaying.messages import validate_name, validate_note
-from zarathustra.relaying.responses import ENCRYPTING_PROTOCOL, Placement, Subscribed
+from zarathustra.relaying.relayer_releases import get_relayer_release
+from zarathustra.relaying.responses import Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
 from zarathustra.sdk.competitions.entrant.joining import OPEN_LINK, fetch_admission
@@ -25,9 +26,9 @@ from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_in
 from zarathustra.sdk.competitions.entrant.notes import send_note
 from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
+from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
@@ -52,7 +53,7 @@ CANNOT_ENCRYPT: Final = (
 
 @dataclass(frozen=True, kw_only=True)
 class EntryOptions:
-    """An entrant's choices about relayers.
+    """An entrant's options for one submission.
 
     `is_free` has a relayer pay the gas and lend the bond. By default that is so if the account has no ETH, names a
     wallet, or has entered this competition for free before. With `is_private`, the model's scores stay off the
@@ -107,7 +108,7 @@ class Registered:
     subscribed: Subscribed | None = None
     has_lender: bool = False
     holders: tuple[str, ...] = ()
-    counts: bool = True  # False if the account's other entries take all slots
+    counts: bool = True  # False if the account's other entries count in its place
 
 
 async def offers_free_entry(reader: Reader, project_id: ProjectId) -> bool:
@@ -136,51 +137,153 @@ async def enter_competition(
     A failure of the leaderboard, the name or the reminders is only a warning, because the entry counts without them.
     If the model should be left with relayers and none takes it, this raises their reason.
     """
-    facts: dict[str, object] = {}
-    reader, notify = client.reader, partial(_collect_facts, facts, skip_repeats(notify))
-    file, model = (
-        ChoiceFile(reader, client.address, tickets, project_id),
-        await fit_to_project(reader, project_id, model),
-    )
-    competition = await reader.holdout.fetch_competition(project_id)
-    await _validate_options(client, project_id, competition, file.load(), options)
-    wallet = PrizeWallet(client, file, project_id, notify)
-    await wallet.save(options.pay_to)
-    await _save_options(client, file, project_id, competition, compute_cid(model), options)
-    needs_holder = options.is_free is not False or options.pay_to is not None
-    registrar = Registrar(client, tickets, project_id, notify, needs_holder=needs_holder)
-    decide_to_leave = partial(_decide_to_leave, reader, file, options, notify)
+    model = await fit_to_project(client.reader, project_id, model)
+    competition = await client.reader.holdout.fetch_competition(project_id)
+    steps = _EntrySteps(client, tickets, project_id, competition, options, notify)
 
-    async def send(ticket: Ticket) -> None:
-        if competition.slots:  # the entry must be stored before it takes another's slot
-            await decide_to_leave(ticket)
-        await registrar.register(ticket)
-
-    ticket = await _register(client, tickets, project_id, model, send, notify)
-    choice, is_open = file.load(), competition.phase is Phase.REGISTRATION
-    if is_open:
-        await registrar.register_copies(ticket)
-    if options.name is not None:
-        with _warning_of_failure("Your name is not set", notify):
-            await set_display_name(client, options.name)
-    placement, file_hash = await _score(reader, registrar, ticket, notify) if is_open else (None, ZERO32)
-    entry = Registered(ticket, choice.url if choice.is_free else "", placement)
-    subscribe = partial(_subscribe, Relay(client, tickets, project_id, notify), options.contact, notify)
+    await steps.validate_options()
+    await steps.save_options(compute_cid(model))
+    ticket = await steps.register(model)
+    await steps.set_name()
+    placement, predictions_hash = await steps.score(ticket)
     try:
-        if not competition.is_released and await decide_to_leave(ticket):
-            unsent = None if ticket in registrar.stored else ticket
-            entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, unsent))
-        await send_note(client, ticket, file_hash, options.note, notify)
-        if options.pay_to is not None:
-            await wallet.confirm(may_pay=not options.is_free)
+        holders = await steps.leave_with_relayers(ticket)
+        await steps.send_note(ticket, predictions_hash)
+        await steps.confirm_wallet()
     except ZarathustraError:
-        await subscribe()  # this entrant must come back, so it needs the reminders most
+        await steps.subscribe()  # this entrant must come back, so it needs the reminders most
         raise
-    entry = replace(entry, counts=bool(facts.get("counts", True)))
-    if placement:
-        entry = replace(entry, placement=await registrar.scores.update_place(placement))
-    has_lender = bool(entry.holders) or (choice.is_free and await _find_lender(client, project_id, notify))
-    return replace(entry, has_lender=has_lender, subscribed=await subscribe(next(iter(entry.holders), "")))
+    subscribed = await steps.subscribe(holders)
+    return await steps.summarize(ticket, placement, holders, subscribed)
+
+
+class _EntrySteps:
+    """The steps of one call of `enter_competition`, in their order."""
+
+    def __init__(
+        self,
+        client: Client,
+        tickets: TicketFolder,
+        project_id: ProjectId,
+        competition: Competition,
+        options: EntryOptions,
+        notify: Notify,
+    ) -> None:
+        self._client = client
+        self._reader = client.reader
+        self._tickets = tickets
+        self._project_id = project_id
+        self._competition = competition
+        self._options = options
+        self._is_open = competition.phase is Phase.REGISTRATION
+        self._facts: dict[str, object] = {}  # of all notices so far
+        self._notify = partial(_collect_facts, self._facts, skip_repeats(notify))
+        self._file = PreferencesFile(client.reader, client.address, tickets, project_id)
+        self._wallet = PrizeWallet(client, self._file, project_id, self._notify)
+        acts_alone = options.is_free is False and options.pay_to is None
+        self._registrar = Registrar(client, tickets, project_id, self._notify, needs_holder=not acts_alone)
+
+    async def validate_options(self) -> None:
+        """Raise Invalid if the options do not suit the competition or the account. Nothing is saved or sent yet."""
+        options = self._options
+        if options.pay_to is not None:
+            validate_recipient(self._reader, options.pay_to)
+        wants_relayer = options.is_free or options.pay_to
+        if wants_relayer and not self._reader.network.relayers:
+            raise Invalid(Reason.BAD_SETTING, "the network file lists no relayer, so you must pay for your entry")
+        if wants_relayer and not get_ruleset(self._competition).allows_relayers:
+            why = "this competition has the rules of 0.3.0, which relayers do not serve"
+            raise Invalid(Reason.EARLIER_CONTRACTS, why)
+        if self._competition.is_by_invitation:
+            await fetch_admission(self._client, self._project_id, options.join_code or self._file.load().join_code)
+        elif options.join_code:
+            raise Invalid(Reason.BAD_ARGUMENT, f"project {self._project_id} is open to everybody, so leave out --join")
+
+    async def save_options(self, cid: Cid) -> None:
+        """Save the entrant's wishes before anything is sent, so that `resume` can finish an interrupted submission."""
+        await self._wallet.save(self._options.pay_to)
+        await _save_preferences(self._client, self._file, self._project_id, self._competition, cid, self._options)
+
+    async def register(self, model: bytes) -> Ticket:
+        async def send(ticket: Ticket) -> None:
+            if self._competition.is_by_invitation:  # the entry must be stored before it takes another's slot
+                await self._decide_to_leave(ticket)
+            await self._registrar.register(ticket)
+
+        ticket = await _register(self._client, self._tickets, self._project_id, model, send, self._notify)
+        if self._is_open:
+            await self._registrar.register_copies(ticket)
+        return ticket
+
+    async def set_name(self) -> None:
+        if self._options.name is not None:
+            with _warning_of_failure("Your name is not set", self._notify):
+                await set_display_name(self._client, self._options.name)
+
+    async def score(self, ticket: Ticket) -> tuple[Placement | None, bytes]:
+        """Return the entry's place on the public leaderboard and the hash of its predictions, or None and zeros."""
+        is_too_late_for_choice = ticket in self._registrar.unscored
+        if not self._is_open or is_too_late_for_choice:
+            return None, ZERO32
+        placement, predictions_hash = None, ZERO32
+        with _warning_of_failure("Your entry is registered, but not on the public leaderboard", self._notify):
+            placement, predictions_hash = await self._registrar.scores.post(ticket)
+            looks_shuffled = placement is not None and placement.looks_shuffled
+            if looks_shuffled and (await fetch_measure(self._reader, self._project_id)).is_predictions:
+                self._notify(build_warning(LOOKS_SHUFFLED))
+        return placement, predictions_hash
+
+    async def leave_with_relayers(self, ticket: Ticket) -> tuple[str, ...]:
+        """Upload the entry if relayers should have it before the release, and return their URLs."""
+        if self._competition.is_released or not await self._decide_to_leave(ticket):
+            return ()
+        unsent = None if ticket in self._registrar.stored else ticket
+        return await leave_models(self._client, self._tickets, self._project_id, self._notify, unsent)
+
+    async def send_note(self, ticket: Ticket, predictions_hash: bytes) -> None:
+        await send_note(self._client, ticket, predictions_hash, self._options.note, self._notify)
+
+    async def confirm_wallet(self) -> None:
+        if self._options.pay_to is not None:
+            await self._wallet.confirm(may_pay=not self._options.is_free)
+
+    async def subscribe(self, holders: tuple[str, ...] = ()) -> Subscribed | None:
+        with _warning_of_failure("You will get no reminders", self._notify):
+            if self._options.contact is not None:
+                relay = Relay(self._client, self._tickets, self._project_id, self._notify)
+                return await relay.subscribe(self._options.contact, holder=holders[0] if holders else "")
+        return None
+
+    async def summarize(
+        self, ticket: Ticket, placement: Placement | None, holders: tuple[str, ...], subscribed: Subscribed | None
+    ) -> Registered:
+        preferences, has_lender = self._file.load(), bool(holders)
+        if preferences.is_free and not holders:
+            has_lender = await _find_lender(self._client, self._project_id, self._notify)
+        return Registered(
+            ticket,
+            relayer=preferences.url if preferences.is_free else "",
+            placement=await self._registrar.scores.update_place(placement) if placement else None,
+            subscribed=subscribed,
+            has_lender=has_lender,
+            holders=holders,
+            counts=bool(self._facts.get("counts", True)),
+        )
+
+    async def _decide_to_leave(self, ticket: Ticket) -> bool:
+        """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""
+        preferences = self._file.load()
+        if ticket.parameters_cid in preferences.encrypted:
+            return True
+        if self._options.pay_to is None:
+            return False
+        if self._options.must_encrypt:
+            self._notify(build_warning(CANNOT_ENCRYPT))
+            return False
+        self._notify(build_warning(TRUST_WARNING))
+        url = await _find_trusted_relayer(self._reader, ticket, preferences)
+        self._file.update(url=url, left=tuple(dict.fromkeys((*preferences.left, ticket.commitment))))
+        return True
 
 
 def _collect_facts(facts: dict[str, object], notify: Notify, notice: Notice) -> None:
@@ -188,20 +291,7 @@ def _collect_facts(facts: dict[str, object], notify: Notify, notice: Notice) -> 
     notify(notice)
 
 
-async def _score(
-    reader: Reader, registrar: Registrar, ticket: Ticket, notify: Notify
-) -> tuple[Placement | None, bytes]:
-    if ticket in registrar.unscored:  # a score would come too late for the choice
-        return None, ZERO32
-    placement, file_hash = None, ZERO32
-    with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
-        placement, file_hash = await registrar.scores.post(ticket)
-        if placement and placement.looks_shuffled and (await fetch_measure(reader, ticket.project_id)).is_predictions:
-            notify(build_warning(LOOKS_SHUFFLED))
-    return placement, file_hash
-
-
-async def save_rule(reader: Reader, file: ChoiceFile, project_id: ProjectId) -> None:
+async def save_rule(reader: Reader, file: PreferencesFile, project_id: ProjectId) -> None:
     """Save the rule that a competition was published with. Raises Retry if its metadata is not available."""
     published = await fetch_published_metadata(reader, await reader.market.fetch_project(project_id))
     file.update(counts_best=published.counts_best)
@@ -212,12 +302,12 @@ async def leave_models(
 ) -> tuple[str, ...]:
     """Send relayers the registered models that the account wants them to have, and return their URLs."""
     reader = client.reader
-    choice = ChoiceFile(reader, client.address, folder, project_id).load()
+    preferences = PreferencesFile(reader, client.address, folder, project_id).load()
     entries = await fetch_entries(reader, project_id, client.address, list_tickets(client, folder, project_id))
-    if not choice.has_left or submitted not in (None, *entries.registered):
+    if not preferences.has_left or submitted not in (None, *entries.registered):
         return ()
     try:
-        holders = await Leaver(client, LocalModels(reader, folder, project_id), choice, entries, notify).leave(
+        holders = await Leaver(client, LocalModels(reader, folder, project_id), preferences, entries, notify).leave(
             submitted
         )
     except ZarathustraError as error:
@@ -232,43 +322,35 @@ async def leave_models(
 def choose_payer(client: Client, tickets: TicketFolder, project_id: ProjectId, *, is_free: bool | None) -> None:
     """Change who pays for an account's next steps in a competition: a relayer, or the account. None changes nothing."""
     if is_free is not None:
-        ChoiceFile(client.reader, client.address, tickets, project_id).update(is_free=is_free)
+        PreferencesFile(client.reader, client.address, tickets, project_id).update(is_free=is_free)
 
 
-async def _validate_options(
-    client: Client, project_id: ProjectId, competition: Competition, known: RelayerChoice, options: EntryOptions
+async def _save_preferences(
+    client: Client,
+    file: PreferencesFile,
+    project_id: ProjectId,
+    competition: Competition,
+    cid: Cid,
+    options: EntryOptions,
 ) -> None:
-    if options.pay_to is not None:
-        validate_recipient(client.reader, options.pay_to)
-    if (options.is_free or options.pay_to) and not client.reader.network.relayers:
-        raise Invalid(Reason.BAD_SETTING, "the network file lists no relayer, so you must pay for your entry")
-    if (options.is_free or options.pay_to) and not get_ruleset(competition).allows_relayers:
-        raise Invalid(Reason.EARLIER_CONTRACTS, "this competition has the rules of 0.3.0, which relayers do not serve")
-    if competition.slots:
-        await fetch_admission(client, project_id, options.join_code or known.join_code)
-    elif options.join_code:
-        raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is open to everybody, so leave out --join")
-
-
-async def _save_options(
-    client: Client, file: ChoiceFile, project_id: ProjectId, competition: Competition, cid: Cid, options: EntryOptions
-) -> None:
-    """Save the entrant's wishes before anything is sent, so that `resume` can finish an interrupted submission."""
+    """Decide who pays for an entry, and whether relayers get it and rank it, and save that."""
     reader, known, is_free = client.reader, file.load(), options.is_free
-    if not (reader.network.relayers or competition.slots or file.exists()):
+    if not (reader.network.relayers or competition.is_by_invitation or file.exists()):
         return
     is_served = get_ruleset(competition).allows_relayers and bool(reader.network.relayers) and client.sign is not None
     if is_free is None:  # an account whose relayer has refused it, and that has got ETH since, pays its own way
         was_free = known.is_free and bool(known.url)
         is_free = options.pay_to is not None or (is_served and (was_free or await needs_relayer(client)))
-    is_ranked, has_prize = (
-        is_served and not options.is_private,
-        (await reader.market.fetch_stored_project(project_id)).max_reward > 0,
-    )
-    has_wallet = known.payee is not None
-    if competition.slots and has_prize and is_served and not has_wallet and options.is_free is not False:
-        has_wallet = await _has_left_elsewhere(client, project_id)
-    is_encrypted = (has_wallet if has_prize else is_ranked) and await _can_encrypt(client, project_id)
+    is_ranked = is_served and not options.is_private
+    has_prize = (await reader.market.fetch_stored_project(project_id)).max_reward > 0
+    if not has_prize:
+        should_leave = is_ranked
+    elif known.payee is not None:
+        should_leave = True
+    else:
+        could_replace_left_entry = competition.is_by_invitation and is_served and options.is_free is not False
+        should_leave = could_replace_left_entry and await _has_left_elsewhere(client, project_id)
+    is_encrypted = should_leave and await _can_encrypt(client, project_id)
     file.update(
         is_free=is_free,
         is_ranked=known.is_ranked or is_ranked,
@@ -278,7 +360,7 @@ async def _save_options(
     )
     if competition.phase is Phase.REGISTRATION:
         file.save_submission(cid)
-        if is_encrypted or competition.slots:
+        if is_encrypted or competition.is_by_invitation:
             await save_rule(reader, file, project_id)
 
 
@@ -302,40 +384,17 @@ async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
     are_all_down = True
     for relayer in list_relayers(client.reader.network):
         with suppress(ZarathustraError):
-            if (await relayer.fetch_info()).protocol >= ENCRYPTING_PROTOCOL:
+            if get_relayer_release((await relayer.fetch_info()).protocol).takes_encrypted_entries:
                 return True
             are_all_down = False
     return are_all_down
 
 
-async def _subscribe(relay: Relay, contact: str | None, notify: Notify, holder: str = "") -> Subscribed | None:
-    with _warning_of_failure("You will get no reminders", notify):
-        if contact is not None:
-            return await relay.subscribe(contact, holder=holder)
-    return None
-
-
-async def _decide_to_leave(
-    reader: Reader, file: ChoiceFile, options: EntryOptions, notify: Notify, ticket: Ticket
-) -> bool:
-    """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""
-    choice = file.load()
-    if ticket.parameters_cid in choice.encrypted:
-        return True
-    if options.pay_to is None:
-        return False
-    notify(build_warning(CANNOT_ENCRYPT if options.must_encrypt else TRUST_WARNING))
-    if not options.must_encrypt:
-        url = await _choose_trusted(reader, ticket, choice)
-        file.update(url=url, left=tuple(dict.fromkeys((*choice.left, ticket.commitment))))
-    return not options.must_encrypt
-
-
-async def _choose_trusted(reader: Reader, ticket: Ticket, choice: RelayerChoice) -> str:
+async def _find_trusted_relayer(reader: Reader, ticket: Ticket, preferences: Preferences) -> str:
     """Return the URL of the one relayer that gets unencrypted entries: the account's own, or the first that serves."""
-    urls = [one.url for one in await list_relayers_of(reader.network, ticket.project_id, first=choice.url)]
-    if choice.url in urls:
-        return choice.url
+    urls = [one.url for one in await list_relayers_of(reader.network, ticket.project_id, first=preferences.url)]
+    if preferences.url in urls:
+        return preferences.url
     views, _errors = await fetch_views(reader, ticket.project_id, ticket.contributor)
     serving = {view.url for view in views if view.offer.lends}
     return min(urls, key=lambda url: url not in serving)
@@ -387,7 +446,8 @@ async def _register(
     notify: Notify,
 ) -> Ticket:
     cid, competition = compute_cid(parameters), await client.reader.holdout.fetch_competition(project_id)
-    may_lose_slot = competition.slots and competition.phase is Phase.REGISTRATION  # to a choice that is queued
+    # A choice that is still queued can take a registered entry's slot.
+    may_lose_slot = competition.is_by_invitation and competition.phase is Phase.REGISTRATION
     known = find_open_tickets(client, tickets, project_id, cid)
     for _path, ticket in known:
         _restore_file(tickets, ticket, parameters)

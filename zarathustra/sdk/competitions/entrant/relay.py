@@ -29,7 +29,7 @@ from zarathustra.sdk.competitions.entrant.leaving import Leaver, confirm_left
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
 from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
 from zarathustra.sdk.competitions.entrant.positions import Entries, Position, add_holders, require_ticket
-from zarathustra.sdk.competitions.entrant.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
 from zarathustra.sdk.competitions.entrant.relayer_views import (
     WANTED_RELAYERS,
     RelayerView,
@@ -56,7 +56,7 @@ class Relay:
         self._reader = client.reader
         self._project_id = project_id
         self._notify = notify
-        self._file = ChoiceFile(client.reader, client.address, tickets, project_id)
+        self._file = PreferencesFile(client.reader, client.address, tickets, project_id)
         self._models = LocalModels(client.reader, tickets, project_id)
         self._holders: list[RelayerView] = []
         self._final_views: list[RelayerView] | None = None
@@ -68,12 +68,12 @@ class Relay:
         self._next_wallet_check = 0.0
 
     @property
-    def choice(self) -> RelayerChoice:
-        """The account's current choice, which another process may have changed."""
+    def preferences(self) -> Preferences:
+        """The account's current preferences, which another process may have changed."""
         return self._file.load()
 
-    async def choose_by_balance(self, competition: Competition) -> None:
-        """Use a relayer if the account has no ETH and has made no choice, as with a ticket from a browser wallet."""
+    async def set_payer_by_balance(self, competition: Competition) -> None:
+        """Use a relayer if the account has no ETH and no preferences, as with a ticket from a browser wallet."""
         if get_ruleset(competition).allows_relayers and not self._file.exists() and await needs_relayer(self._client):
             self._file.update(is_free=True, is_ranked=True)
 
@@ -86,10 +86,10 @@ class Relay:
         async def request(relayer: RelayerClient) -> Subscribed:
             return await (await sign_in(self._client, relayer)).subscribe(target)
 
-        if not holder and self.choice.has_left:
+        if not holder and self.preferences.has_left:
             views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
             holder = next((view.url for view in views if view.held), "")
-        relayers = await list_relayers_of(self._reader.network, self._project_id, first=holder or self.choice.url)
+        relayers = await list_relayers_of(self._reader.network, self._project_id, first=holder or self.preferences.url)
         for other in () if target else relayers[1:]:  # it may have stood in during an outage
             with suppress(ZarathustraError):
                 await request(other)
@@ -98,18 +98,18 @@ class Relay:
     async def attend(self, entries: Entries, position: Position) -> Position:
         """Send the relayers what they lack, and add their responses to a position. `require_progress` raises errors."""
         await self._resume_wallet(position)
-        choice = self.choice
+        preferences = self.preferences
         if position.claim is None:
             position = replace(
-                position, is_free=choice.is_free or (choice.has_left and position.stage is Stage.NO_GAIN)
+                position, is_free=preferences.is_free or (preferences.has_left and position.stage is Stage.NO_GAIN)
             )
         if not self._depends_on_relayers(position):
             self._problem = self._asked_about = None
             return position
-        if self._is_request_due((position, choice, entries.registered)):
-            await self._update_holders(Leaver(self._client, self._models, choice, entries, self._notify), position)
+        if self._is_request_due((position, preferences, entries.registered)):
+            await self._update_holders(Leaver(self._client, self._models, preferences, entries, self._notify), position)
         if position.stage is Stage.REGISTERED:
-            return await confirm_left(self._reader, position, self._holders, choice, entries)
+            return await confirm_left(self._reader, position, self._holders, preferences, entries)
         if self._holders and position.stage is Stage.CLAIMABLE:
             is_done = any(_has_done_its_part(view, entries, position) for view in self._holders)
             done = Stage.STANDING_BY if entries.has_prize else Stage.RANKED
@@ -133,14 +133,14 @@ class Relay:
 
     async def _resume_wallet(self, position: Position) -> None:
         now = asyncio.get_running_loop().time()
-        if now >= self._next_wallet_check and (position.claim or self.choice.is_changing_payee):
+        if now >= self._next_wallet_check and (position.claim or self.preferences.is_changing_payee):
             wallet = PrizeWallet(self._client, self._file, self._project_id, self._notify)
             await wallet.resume(has_claim=position.claim is not None)
             self._next_wallet_check = asyncio.get_running_loop().time() + MAX_PAUSE_SECONDS
 
     def _depends_on_relayers(self, position: Position) -> bool:
         if position.stage is Stage.REGISTERED:
-            return self.choice.has_left
+            return self.preferences.has_left
         is_relayed = position.is_free or not position.has_prize
         return is_relayed and position.scores is not None and position.stage in (Stage.CLAIMABLE, Stage.CLAIMED)
 
@@ -186,7 +186,8 @@ class Relay:
             return False
         reader, ticket = self._reader, require_ticket(position)
         could_void = await get_commitments(reader, ticket.project_id).could_void(ticket, view.url)
-        is_last_resort = could_void or (view.is_legacy and self.choice.is_private(ticket))
+        could_expose = self.preferences.is_private(ticket) and not view.release.hides_private_scores
+        is_last_resort = could_void or could_expose
         return working < (1 if is_last_resort else WANTED_RELAYERS)
 
     async def _supply(self, leaver: Leaver, view: RelayerView, position: Position) -> RelayerView:
@@ -208,9 +209,10 @@ class Relay:
         return is_relayer_late(await self._fetch_time(), until=entries.competition.claims_until, period=period)
 
     async def fetch_dropped(self, entries: Entries) -> set[Ticket]:
-        """Return the entries for which relayers lend no bond after the release, because they have lost their slots."""
-        choice = self.choice
-        if entries.competition.slots or not (choice.is_free and choice.has_left and choice.counts_best):
+        """Return the entries for which relayers lend no bond after the release, because they no longer count."""
+        preferences = self.preferences
+        relayers_decide = preferences.is_free and preferences.has_left and preferences.counts_best
+        if entries.competition.is_by_invitation or not relayers_decide:
             return set()
         if self._final_views is None:
             self._final_views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)

@@ -5,13 +5,13 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.relayer_releases import get_relayer_release
+from zarathustra.relaying.relayer_releases import RelayerRelease, get_relayer_release
 from zarathustra.relaying.responses import (
-    ENCRYPTING_PROTOCOL,
     AccountStatus,
     Entry,
     EntryState,
@@ -46,14 +46,18 @@ class RelayerView:
         return self.client.url
 
     @property
-    def is_legacy(self) -> bool:
-        """Whether the relayer runs 0.4.0, which has no encrypted entries, payees, invitations or private scores."""
-        return self.info.protocol < ENCRYPTING_PROTOCOL
+    def release(self) -> RelayerRelease:
+        return get_relayer_release(self.info.protocol)
 
     @property
-    def is_current(self) -> bool:
-        """Whether the relayer applies `select_counting`. One of 0.5.0 keeps the latest three uploads."""
-        return get_relayer_release(self.info.protocol).applies_counting_rule
+    def is_full(self) -> bool:
+        """Whether one more upload would make the relayer drop an entry, in a competition that is open to everyone."""
+        return len(self.held) >= KEPT_PER_ACCOUNT
+
+    @property
+    def keeps_counting_entries(self) -> bool:
+        """Whether the relayer has entries of the account, from any machine, and keeps those that count by itself."""
+        return self.release.applies_counting_rule and bool(self.held)
 
     @property
     def held(self) -> set[bytes]:
@@ -82,7 +86,9 @@ class RelayerView:
     def pays(self, wallet: Address | None) -> bool:
         """Return whether the relayer can send a prize to `wallet`, or to any address if that is None."""
         is_signed = self.status.withdrawal in (WithdrawalState.WAITING, WithdrawalState.SENT)
-        return is_signed and (self.is_legacy or wallet in (None, self.status.payee))
+        if not self.release.takes_payees:  # it does not report the wallet
+            return is_signed
+        return is_signed and wallet in (None, self.status.payee)
 
     def require_held(self, ticket: Ticket) -> None:
         """Raise Invalid(RELAYER_DECLINED) with the relayer's reason unless it has a model and may claim with it."""
@@ -121,7 +127,8 @@ def _rank(view: RelayerView) -> tuple[bool, ...]:
 
     Otherwise the owner's relayer could get every ciphertext, by reporting a payment or an earlier entry.
     """
-    return not (view.offer.lends or view.held), view.is_owner, view.is_legacy
+    serves_account = view.offer.lends or view.held
+    return not serves_account, view.is_owner, not view.release.takes_encrypted_entries
 
 
 async def collect_holders(

@@ -21,7 +21,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 
-FORMAT: Final = "relayer-choice/3"
+FORMAT: Final = "relayer-choice/3"  # the stored name, which has nothing to do with Holdout's Choice
 READABLE_FORMATS: Final = ("relayer-choice/1", "relayer-choice/2", FORMAT)  # each adds fields
 MAX_BYTES: Final = 1 << 20
 
@@ -36,7 +36,7 @@ class Submitted:
 
 
 @dataclass(frozen=True)
-class RelayerChoice:
+class Preferences:
     """An account's use of relayers in one competition.
 
     Attributes:
@@ -52,7 +52,7 @@ class RelayerChoice:
         payee: The wallet for the prize.
         join_code: The account's code for a competition by invitation.
         pinned: The commitments that the account has picked, which later entries do not replace.
-        pending: The commitment that is about to get a slot there. Other unregistered tickets have lost theirs.
+        pending: The commitment that is about to get a slot by invitation. Other unregistered tickets lost theirs.
         is_changing_payee: Whether `payee` replaces a wallet that could still get the prize.
     """
 
@@ -95,8 +95,8 @@ class RelayerChoice:
         return not self.is_ranked or ticket.parameters_cid in self.private
 
 
-class ChoiceFile:
-    """The file that holds one account's `RelayerChoice` for one competition."""
+class PreferencesFile:
+    """The file that holds one account's `Preferences` for one competition."""
 
     def __init__(self, reader: Reader, account: Address, tickets: TicketFolder, project_id: ProjectId) -> None:
         chain_id, market = reader.deployment.chain_id, reader.deployment.get_market(project_id).address
@@ -105,13 +105,13 @@ class ChoiceFile:
     def exists(self) -> bool:
         return self._path.exists()
 
-    def load(self) -> RelayerChoice:
-        """Return the saved choice. A missing or damaged file must not stop a reveal, so it counts as paying."""
+    def load(self) -> Preferences:
+        """Return the preferences. A missing or damaged file must not stop a reveal, so it counts as paying."""
         with suppress(Invalid):
-            choice = decode(RelayerChoice, read_file(self._path, max_bytes=MAX_BYTES))
-            if choice.format in READABLE_FORMATS:
-                return choice
-        return RelayerChoice()
+            preferences = decode(Preferences, read_file(self._path, max_bytes=MAX_BYTES))
+            if preferences.format in READABLE_FORMATS:
+                return preferences
+        return Preferences()
 
     def save_submission(self, cid: Cid) -> None:
         """Make a model this machine's latest."""
@@ -121,18 +121,18 @@ class ChoiceFile:
         self.update(submitted=tuple(known.values()))
 
     def save_score(self, ticket: Ticket, score: Micro) -> None:
-        choice, cid = self.load(), ticket.parameters_cid
-        others = (one for one in choice.submitted if one.cid != cid)
-        self.update(submitted=(*others, Submitted(cid, choice.get_candidate(ticket).sequence, score)))
+        preferences, cid = self.load(), ticket.parameters_cid
+        others = (one for one in preferences.submitted if one.cid != cid)
+        self.update(submitted=(*others, Submitted(cid, preferences.get_candidate(ticket).sequence, score)))
 
     def update(self, **changes: Any) -> None:
-        """Change fields of the saved choice durably. Raises Invalid(BAD_TICKET)."""
+        """Change fields of the saved preferences durably. Raises Invalid(BAD_TICKET)."""
         known = self.load()
         if self.exists() and replace(known, **changes) == known:
             return
-        choice = replace(known, format=FORMAT, **changes)
+        preferences = replace(known, format=FORMAT, **changes)
         try:
             self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            replace_file(self._path, encode(choice).encode(), mode=PRIVATE)
+            replace_file(self._path, encode(preferences).encode(), mode=PRIVATE)
         except OSError as error:
             raise Invalid(Reason.BAD_TICKET, "cannot save the ticket", path=self._path, error=error.strerror) from error

@@ -49,7 +49,7 @@ class Pages:
             software_url=downloads.briefs.software_url,
             has_network_file=downloads.has_network,
             is_private=downloads.settings.private_network,
-            private_flag=" --private" if downloads.settings.private_network else "",
+            private_flag=" --allow-private-network" if downloads.settings.private_network else "",
             install_command=lambda url, extra: f"pip install {build_requirement(url + WHEEL_PATH, extra)}",
             periods=downloads.briefs.periods,
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),

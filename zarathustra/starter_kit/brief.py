@@ -283,7 +283,7 @@ class Brief:
 
     @property
     def network_source(self) -> str:
-        return (self.portal_url or "network.json") + (" --private" if self.is_private else "")
+        return (self.portal_url or "network.json") + (" --allow-private-network" if self.is_private else "")
 
     @property
     def is_class(self) -> bool:
@@ -432,7 +432,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     if brief.released_by:
         rules += "\n\n" + describe_keeper(f"`{brief.released_by}`")
     account = account.format(
-        funds=funds, bond=brief.bond, source=brief.network_source, private=" --private" * brief.is_private
+        funds=funds, bond=brief.bond, source=brief.network_source, private=" --allow-private-network" * brief.is_private
     )
     return {"rules": payouts + rules, "account": account, "steps": steps}
 

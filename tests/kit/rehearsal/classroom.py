@@ -63,7 +63,7 @@ def start_network(folder: Path) -> Processes:
     server.folder.mkdir(parents=True)
     type_command(f"zarathustra network create {URL} --chain private", folder / "admin")
     server.compose([], ["up", "-d", "--wait"], folder / "admin" / HOST)
-    type_command(f"zarathustra config init --network {URL} --private", folder / "host")
+    type_command(f"zarathustra config init --network {URL} --allow-private-network", folder / "host")
     (key,) = folder.glob("host/.config/zarathustra/keys/*.json")
     type_command(f"zarathustra network admit {HOST} 0x{read_address(key).hex()}", folder / "admin")
     return server

@@ -111,12 +111,12 @@ class OneServer:
     def check_visitors(self) -> None:
         self.outages.wait_for(lambda: self._get("/v1/status"))
         assert "play money" in self._get("/")
-        assert f"{self.url} --private" in self._get("/host")
+        assert f"{self.url} --allow-private-network" in self._get("/host")
         assert "error" in self.outages.call("admin_nodeInfo")
         for path in ("/metrics", "/rpc/metrics", "/gateway/metrics", "/relayer/metrics"):
             with pytest.raises(OSError, match="404"):
                 self._get(path)
-        with pytest.raises(CommandError, match="add --private"):
+        with pytest.raises(CommandError, match="add --allow-private-network"):
             type_command(f"zarathustra network add other {self.url}", self.folder / "entrant")
 
     def pass_claim_period(self) -> None:
@@ -137,7 +137,9 @@ class OneServer:
 
     def add_and_eject_an_operator(self) -> None:
         type_command(self._fill_in("zarathustra network admit ml.example.org 0xHOST --operator"), self.folder / "spare")
-        printed = type_command(f"zarathustra operator init --network {self.url} --private", self.folder / "host")
+        printed = type_command(
+            f"zarathustra operator init --network {self.url} --allow-private-network", self.folder / "host"
+        )
         assert "registered      with 1 ETH" in printed
         operator = read_address(next((self.folder / "host").rglob("signing.json")))
         (eject,) = re.findall("(zarathustra admin eject .*?)```", ADMINISTRATION, re.DOTALL)

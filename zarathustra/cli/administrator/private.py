@@ -44,7 +44,7 @@ def create_private(address: ServerAddress, parameters: Path | None, image: str, 
     steps.add("open to", f"{EVERYBODY}, until you run `zarathustra network allow`")
     steps.add("folder", f"{folder.path} (all keys and data: back it up)", folder=str(folder.path))
     steps.add("start it with", f"cd {folder.path} && {UP}")
-    steps.add("hosts run", f"zarathustra config init --network {url} --private")
+    steps.add("hosts run", f"zarathustra config init --network {url} --allow-private-network")
     steps.add("admit each with", f"zarathustra network admit {folder.path} THEIR-ADDRESS")
     steps.finish()
 
@@ -127,7 +127,7 @@ def set_address(folder: Path, url: str, as_json: bool, **options: Any) -> None:
         steps.add("first", f"entrants without a join link back up their browser's account at {previous}/account")
     steps.add("apply it with", f"cd {folder} && {UP}")
     if previous != str(address.url):
-        steps.add("users then run", f"zarathustra network add THEIR-PROFILE {address.url} --private")
+        steps.add("users then run", f"zarathustra network add THEIR-PROFILE {address.url} --allow-private-network")
     steps.finish()
 
 

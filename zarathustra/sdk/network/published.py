@@ -17,7 +17,7 @@ from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpE
 FILE_NAME: Final = "network.json"
 RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
 TIMEOUT_SECONDS: Final = 30.0
-ADD_PRIVATE: Final = "add --private, or private=True in Python"
+ADD_PRIVATE: Final = "add --allow-private-network, or private=True in Python"
 
 
 async def fetch_network_file(website: str, *, is_private: bool = False) -> NetworkFile:
@@ -56,7 +56,9 @@ def validate_privacy(file: NetworkFile, *, is_private: bool) -> None:
         risk = "this is a private network, which can send your requests to your intranet and to this machine"
         raise Invalid(Reason.BAD_SETTING, f"{risk}. If you trust its server, {ADD_PRIVATE}")
     if is_private and not file.is_private:
-        raise Invalid(Reason.BAD_SETTING, "this is not a private network: leave out --private, or private=True")
+        raise Invalid(
+            Reason.BAD_SETTING, "this is not a private network: leave out --allow-private-network, or private=True"
+        )
 
 
 def validate_remote_endpoints(file: NetworkFile) -> None:

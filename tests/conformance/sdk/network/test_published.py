@@ -61,7 +61,7 @@ def test_remote_file_may_name_only_remote_tls_endpoints(changes: dict) -> None:
 async def test_network_is_private_only_if_its_file_and_the_user_say_so() -> None:
     private = replace(FILE, is_private=True)
     assert await fetch(dump_network(private), is_private=True) == private
-    with pytest.raises(Invalid, match="add --private"):
+    with pytest.raises(Invalid, match="add --allow-private-network"):
         await fetch(dump_network(private))
     with pytest.raises(Invalid, match="not a private network"):
         await fetch(dump_network(FILE), is_private=True)

@@ -21,13 +21,14 @@ def find_page(arguments: Sequence[str]) -> str | None:
 
 def render_pages(root: click.Group) -> str:
     """Return the content of PAGES. This imports all commands."""
-    contexts = _walk(click.Context(root, info_name="zarathustra", terminal_width=WIDTH))
+    contexts = walk_commands(click.Context(root, info_name="zarathustra", terminal_width=WIDTH))
     pages = {one.command_path: one.get_help().split("\n") for one in contexts if one.command.add_help_option}
     return json.dumps(pages, indent=1, sort_keys=True) + "\n"
 
 
-def _walk(context: click.Context) -> Iterator[click.Context]:
+def walk_commands(context: click.Context) -> Iterator[click.Context]:
+    """Yield a context and those of all commands below it."""
     yield context
     if isinstance(context.command, click.Group):
         for name, command in context.command.commands.items():
-            yield from _walk(click.Context(command, context, name, **command.context_settings))
+            yield from walk_commands(click.Context(command, context, name, **command.context_settings))

@@ -53,7 +53,10 @@ def test_hosts_step_creates_a_hidden_test_set_and_a_prize(tmp_path: Path, monkey
 
 @pytest.mark.parametrize(
     ("group", "steps"),
-    [("project", "list pull init publish release-test-set leaderboard predict"), ("submission", "dry-run submit list")],
+    [
+        ("project", "init check publish watch pull list pull init publish release-test-set leaderboard predict"),
+        ("submission", "dry-run submit dry-run submit list"),
+    ],
 )
 def test_group_help_starts_with_its_own_steps(group: str, steps: str) -> None:
     start = CliRunner().invoke(cli, [group, "--help"]).output.partition("Options:")[0]

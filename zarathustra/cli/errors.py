@@ -9,6 +9,10 @@ from zarathustra.core.reasons import Reason
 FAILED = 1
 TRY_LATER = 3
 TIMED_OUT = 4
+MAY_HAVE_MOVED = (
+    "If the network has moved, run `zarathustra network add PROFILE URL` with its new address. "
+    "`zarathustra network list` shows your profiles."
+)
 
 
 def find_status(error: ZarathustraError) -> int:
@@ -38,4 +42,11 @@ def _list_explanations(error: ZarathustraError) -> list[str]:
     # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
     general = "" if error.reason in (Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY) else error.reason.long
     general = "" if isinstance(error, Missing | Outage) else general
-    return [text for text in (general, explain_revert(error), *getattr(error, "__notes__", ())) if text]
+    moved = MAY_HAVE_MOVED if _is_connection_failure(error) else ""
+    return [text for text in (general, moved, explain_revert(error), *getattr(error, "__notes__", ())) if text]
+
+
+def _is_connection_failure(error: ZarathustraError) -> bool:
+    """Return whether an RPC endpoint was silent. With an Outage, the server has responded and named the cause."""
+    names_endpoint = error.reason in (Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT) and "host" in error.details
+    return names_endpoint and not isinstance(error, Outage)

@@ -43,7 +43,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     ),
     "oversize": "The artefact exceeds its size limit. Publish a smaller one.",
     "cid_mismatch": "The downloaded bytes do not hash to the requested CID.",
-    "unavailable": "No configured IPFS node serves the artefact. Pin it and try again.",
+    "unavailable": "A file or its server is unavailable, so try again later. Your own IPFS node must pin your files.",
     "bad_format": "This release does not support the file's `format`.",
     "unknown_op": "The architecture uses an op that its format does not support.",
     "bad_argument": "An argument is missing, unknown or out of range.",

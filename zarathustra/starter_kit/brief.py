@@ -307,6 +307,8 @@ def write_brief(brief: Brief) -> bytes:
         f"The {won} is credited {period} after the verdict, which anyone may dispute until "
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
+    if brief.dispute_blocks == 0:
+        paid = f"The {won} is credited with the verdict, because this project has no dispute period."
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
     needs_torch = brief.ceilings is not None or brief.has_own_module
     extra = "train" if is_table and not brief.guide else "torch" if needs_torch else "evaluation"

@@ -31,5 +31,6 @@ async def test_blocks_are_shown_in_real_time() -> None:
         "900",
         "21601 (about 1970-01-02 00:00 UTC)",
     ]
+    assert format_blocks(0, 12) == "0 blocks"
     assert format_blocks(7_200, 4) == "7,200 blocks (about 8 hours)"
     assert format_blocks(7_200, 12.1) == "7,200 blocks (about 1 day)"

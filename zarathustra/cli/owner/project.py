@@ -263,7 +263,7 @@ async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
     rows = {
         "open until block": await describe_block(reader.rpc, found.project.open_until),
         "time to reveal": format_blocks(params.reveal_blocks, block_seconds),
-        "dispute period": format_blocks(params.dispute_blocks, block_seconds),
+        "dispute period": format_blocks(params.dispute_blocks, block_seconds) if params.dispute_blocks else "none",
     }
     if gate := found.gate:
         rows["gate"] = f"{format_address(gate.gate)}, until block {await describe_block(reader.rpc, gate.until)}"

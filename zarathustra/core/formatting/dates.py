@@ -21,6 +21,8 @@ def format_duration(seconds: int) -> str:
 
 def format_blocks(blocks: int, block_seconds: float) -> str:
     """Format a number of blocks with the time that they take, such as "7,200 blocks (about 8 hours)"."""
+    if blocks == 0:
+        return "0 blocks"
     seconds = max(1, blocks * block_seconds)
     unit = next((length for _, length in UNITS if seconds >= 3 * length), 1)  # so rounding errs by at most a sixth
     return f"{blocks:,} block{'' if blocks == 1 else 's'} (about {format_duration(round(seconds / unit) * unit)})"

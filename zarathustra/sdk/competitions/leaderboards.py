@@ -68,10 +68,10 @@ class Leaderboards:
     def describe(self, *, limit: int = SHOWN_ROWS, account: Address | None = None) -> str:
         """Format the first `limit` rows of each leaderboard as a table, and the row of `account` wherever it is."""
         parts = [] if self.final is None else [self._describe_final(self.final, limit, account)]
-        if self.public is None:
-            parts.append("This competition has no public leaderboard.")
-        else:
+        if self.public is not None:
             parts.append(self._describe_public(self.public, limit, account))
+        elif self.final is None:
+            parts.append("This competition has no public leaderboard.")
         if self.final is None:
             parts.append("The final ranking appears once the test set is released.")
         return "\n\n".join(filter(None, [*parts, self._describe_teams(limit, account), fill(self.rule, WIDTH)]))

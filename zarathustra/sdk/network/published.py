@@ -7,7 +7,7 @@ from typing import Final
 from yarl import URL
 
 from zarathustra.core.config_files import decode_text
-from zarathustra.core.errors import Invalid, Outage, Retry
+from zarathustra.core.errors import Invalid, Outage
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import is_allowed_host
 from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, Network, NetworkFile, parse_network_file
@@ -96,8 +96,10 @@ async def _download(url: URL) -> bytes:
         async with HttpClient(Timeouts(total=TIMEOUT_SECONDS), guard=None) as http:
             response = await http.request("GET", url, max_bytes=MAX_NETWORK_BYTES, tries=3)
     except HttpError as error:
-        kind, reason = (Retry, Reason.UNAVAILABLE) if error.is_transient else (Invalid, Reason.BAD_SETTING)
-        raise kind(reason, "cannot download the network file", url=url, cause=error.cause) from error
+        kind, reason = (Outage, Reason.UNAVAILABLE) if error.is_transient else (Invalid, Reason.BAD_SETTING)
+        failure = kind(reason, "cannot download the network file", url=url, cause=error.cause)
+        failure.add_note("Check the address, and that the website opens in a browser on this machine.")
+        raise failure from error
     message = find_problem_message(response.headers, response.body)
     if response.status in TRANSIENT_STATUSES:
         raise Outage(Reason.UNAVAILABLE, message or "the website is not ready", url=url, status=response.status)

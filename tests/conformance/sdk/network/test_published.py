@@ -1,6 +1,7 @@
 """Tests of downloading a website's network file."""
 
 import json
+import socket
 from contextlib import nullcontext
 from dataclasses import replace
 
@@ -8,7 +9,8 @@ import pytest
 from aiohttp import test_utils, web
 
 from tests.kit.chain.deployment import build_record
-from zarathustra.core.errors import Invalid
+from zarathustra.cli.errors import describe_error
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, NetworkFile, dump_network
 from zarathustra.sdk.network.published import fetch_network_file, parse_secure_url, validate_remote_endpoints
 
@@ -75,3 +77,12 @@ def test_only_a_private_network_may_name_intranet_addresses(host: str, is_allowe
         validate_remote_endpoints(file)
     with nullcontext() if is_allowed else pytest.raises(Invalid, match="not public"):
         validate_remote_endpoints(replace(file, is_private=True))
+
+
+async def test_unreachable_website_advises_checking_its_address():
+    with socket.socket() as not_listening:
+        not_listening.bind(("127.0.0.1", 0))
+        with pytest.raises(Retry) as caught:
+            await fetch_network_file(f"http://127.0.0.1:{not_listening.getsockname()[1]}")
+    _message, advice = describe_error(caught.value).splitlines()
+    assert advice.startswith("Check the address")

@@ -3,12 +3,13 @@
 import re
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import partial
 from typing import Final
 
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.formats.measures import ONE, convert_gain, count_digits, format_number
+from zarathustra.formats.measures import MAX_DIGITS, ONE, convert_gain, count_digits, format_number
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.responses import Baseline
 
@@ -43,6 +44,15 @@ class Metric:
     def value(self, score: int | None) -> str:
         """Format a score, such as "548.2"."""
         return "–" if score is None else format_significant(self.to_value(score), best=self.offset)
+
+    def value_beside(self, score: int | None, other: int | None) -> str:
+        """Format a score with enough digits to tell it from another one, such as 1.5478 beside 1.5480."""
+        if score is not None and other is not None:
+            for extra in range(MAX_DIGITS):
+                show = partial(format_significant, best=self.offset, extra_digits=extra)
+                if (text := show(self.to_value(score))) != show(self.to_value(other)):
+                    return text
+        return self.value(score)
 
     def rounded(self, score: int | None, baseline: Baseline | None) -> str:
         """Format a score on the public rows without the digits that its rounding has made meaningless."""
@@ -80,9 +90,11 @@ def find_metric(project: Project) -> Metric:
     return Metric(measure.name, measure.factor, measure.offset)
 
 
-def format_significant(value: float, *, trim: bool = False, step: float = 0.0, best: float = 0.0) -> str:
+def format_significant(
+    value: float, *, trim: bool = False, step: float = 0.0, best: float = 0.0, extra_digits: int = 0
+) -> str:
     """Format a finite number as `format_number` does. `trim` drops trailing zeros after the point."""
-    digits = count_digits(value, best)
+    digits = count_digits(value, best) + extra_digits
     if value and not SCIENTIFIC[0] <= abs(value) < SCIENTIFIC[1]:
         text = f"{Decimal(value):.{digits - 1}e}".replace("-", "−")
         return re.sub(r"\.?0+e", "e", text) if trim else text

@@ -140,3 +140,12 @@ def test_cli_commands_shown_on_pages_exist() -> None:
 
 def test_margin_is_shown_without_the_chains_rounding_error() -> None:
     assert [Metric("RMSE", -9.098).gain(1_099), Metric().gain(9_999)] == ["0.01", "0.009999"]
+
+
+@pytest.mark.parametrize(
+    ("to_beat", "shown"),
+    [(-1_547_846, "1.5480 1.5478"), (-1_547_999, "1.548000 1.547999"), (-1_500_000, "1.548 1.500"), (None, "1.548 –")],
+)
+def test_score_to_beat_never_rounds_to_the_champions(to_beat, shown):
+    loss, champion = Metric("loss", -1), -1_548_000
+    assert f"{loss.value_beside(champion, to_beat)} {loss.value_beside(to_beat, champion)}" == shown

@@ -9,6 +9,10 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.relaying.responses import Ranking
 from zarathustra.sdk.competitions.leaderboards import Leaderboards
+from zarathustra.sdk.evaluation.power_analysis import Advice
+from zarathustra.sdk.publishing.check_report import _describe_advice
+
+MEASURE = describe_evaluator((ROOT / "examples/digits/evaluator.json").read_bytes())
 
 
 @pytest.mark.parametrize(
@@ -25,6 +29,11 @@ def test_only_a_silent_server_suggests_a_new_address(error, may_have_moved):
 
 
 def test_missing_public_leaderboard_is_mentioned_only_until_there_is_a_ranking():
-    measure = describe_evaluator((ROOT / "examples/digits/evaluator.json").read_bytes())
-    assert "no public leaderboard" in Leaderboards(measure, None, None).describe()
-    assert "no public leaderboard" not in Leaderboards(measure, None, Ranking(0, is_over=True, rows=())).describe()
+    assert "no public leaderboard" in Leaderboards(MEASURE, None, None).describe()
+    assert "no public leaderboard" not in Leaderboards(MEASURE, None, Ranking(0, is_over=True, rows=())).describe()
+
+
+@pytest.mark.parametrize(("skew", "expected"), [(0.3, []), (-3.0, ["worse"]), (3.0, ["better"])])
+def test_check_mentions_outlying_rounds_only_if_there_are_some(skew, expected):
+    row = _describe_advice(Advice(1_000, None, None, None, skew, None), MEASURE)["detects"]
+    assert [word for word in ("worse", "better") if word in row] == expected

@@ -126,14 +126,15 @@ def _describe_scoring(spec: ProjectSpec, prepared: PreparedEvaluator, baseline: 
     measure, declared, scale = spec.measure, spec.python_evaluator, prepared.scaling.scale
     in_torch, as_operator = prepared.trial.means.mean(), measure.to_value(baseline)
     direction = "lower" if scale.scale > 0 else "higher"
-    clipping = "operators compare the means of the rounds, so there is no LOSS_RANGE"
+    clipping = "operators compare the rounds' means, so single samples are not capped"
     if declared.loss_range:
-        clipping = f"LOSS_RANGE clips samples that are over {declared.loss_range / abs(scale.scale):.4g} from perfect"
+        clipping = f"one sample counts as at most {declared.loss_range / abs(scale.scale):.4g} worse than perfect"
+    calls = "once" if declared.calls == 1 else f"{declared.calls:,} times"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
     return {
         "baseline": f"{scale.name} {in_torch:.6g} in torch, and {as_operator:.6g} as operators compute it",
         "goal": f"{direction} is better, and a perfect model has {scale.best:g}",
-        "limits": f"CALLS = {declared.calls} and SAMPLES = {declared.samples} per round; {clipping}",
+        "limits": f"a test round may call the model {calls}, on up to {declared.samples:,} samples; {clipping}",
         "training": f"contributors get {data}",
     }
 

@@ -36,6 +36,7 @@ AMOUNTS: Final = ("pool", "budget", "guaranteed", "bond", "fee")
 # The baseline's loss on the test set may differ from the estimate by this factor before it counts as another model.
 MAX_LOSS_RATIO: Final = 1.5
 NEARLY_ALL: Final = 0.8
+HIGH_SKEW: Final = 1.0  # about three standard errors for 64 normally distributed rounds
 
 
 @dataclass(frozen=True)
@@ -309,8 +310,12 @@ def _describe_advice(advice: Advice, measure: Measure) -> dict[str, str]:
         "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",
     ]
     loss_range = "" if advice.loss_range is None else f"; loss_range {advice.loss_range:g} covers the losses"
+    outliers = ""
+    if abs(advice.skew) > HIGH_SKEW:
+        direction = "worse" if advice.skew < 0 else "better"
+        outliers = f"; a few rounds score far {direction} than the rest, so use more samples in each"
     return {
-        "detects": f"{found} in 9 of 10 evaluations; the rounds' skew is {advice.skew:+.1f} (normal: 0)",
+        "detects": f"{found} in 9 of 10 evaluations{outliers}",
         "suggested": (" or ".join(filter(None, fitting)) or "a baseline that leaves more to gain") + loss_range,
     }
 

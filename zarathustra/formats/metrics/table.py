@@ -64,6 +64,7 @@ class Metric:
     is_binary: bool = False
     needs_positive_class: bool = False
     uses_top_class: bool = False  # only the largest logit counts, so a decision threshold matters
+    uses_ranks: bool = False  # only the order of the predicted numbers counts
     is_ordinal: bool = False  # the order of the classes matters
     joins_targets: bool = False  # several targets are scored together; of their losses, a row's largest counts
     needs_tags: bool = False
@@ -359,6 +360,7 @@ _TABLE: Final = (
         since=6,
         is_higher_better=True,
         statistic=correlations.compute_spearman,
+        uses_ranks=True,
     ),
     *(
         Metric(

@@ -19,6 +19,14 @@ LOOKS_SHUFFLED: Final = (
     "These predictions score no better on the public rows than they do in a random order. Check that each one is "
     "beside its own id, and that it refers to the right class."
 )
+HARD_LABELS: Final = (
+    "These predictions look like class labels, but the metric scores probabilities, so labels score much worse. "
+    "Submit the result of `predict_proba` instead of `predict`."
+)
+FAR_OFF: Final = (
+    "These predictions are far outside the range of the labels. Check their unit, and look for outliers. Scores are "
+    "clipped, so this entry may get the worst possible one."
+)
 OTHER_CLASS: Final = "(any other)"  # a last class that no row has, so that an entry can predict an unlisted one
 
 FOLDER: Final = """\

@@ -6,8 +6,10 @@ The portal's `predictions.js` applies the same rules in the browser, so change b
 import csv
 import io
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain, islice
+from math import sqrt
 from pathlib import Path
 from typing import Any, Final
 
@@ -19,11 +21,21 @@ from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, refuse
+from zarathustra.formats.evaluators.goals import MAX_LOSS
+from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles
-from zarathustra.kinds.predictions.classes import could_be_class, match_classes
-from zarathustra.kinds.predictions.description import Form, choose_form, describe_columns, list_classes, list_columns
+from zarathustra.kinds.predictions.classes import could_be_class, match_classes, parse_value
+from zarathustra.kinds.predictions.description import (
+    FAR_OFF,
+    HARD_LABELS,
+    Form,
+    choose_form,
+    describe_columns,
+    list_classes,
+    list_columns,
+)
 from zarathustra.kinds.predictions.ids import (
     SEPARATOR,
     IdIndex,
@@ -34,7 +46,7 @@ from zarathustra.kinds.predictions.ids import (
     require_distinct,
     split_ids,
 )
-from zarathustra.kinds.predictions.lookup import encode_lookup, rank_classes
+from zarathustra.kinds.predictions.lookup import encode_lookup, preserve_order, rank_classes
 
 ROUNDING: Final = 0.0051  # of a probability with two decimals
 OVERSHOOT: Final = 1e-3  # by which floating-point errors can put a probability outside 0 to 1
@@ -44,13 +56,17 @@ BASE_BYTES, ROW_BYTES, CELL_BYTES = 2**24, 4_096, 32  # a file's size limit, whi
 
 @dataclass(frozen=True)
 class Template:
-    """What a competition asks an entry for: one prediction for each of the first `rows` ids. Later ids are optional."""
+    """What a competition asks an entry for: one prediction for each of the first `rows` ids. Later ids are optional.
+
+    `typical` has the numbers that the sample submission predicts.
+    """
 
     setup: PredictionFiles
     metric: Metric
     ids: Sequence[str]
     rows: int
     scale: float = 1.0
+    typical: Sequence[float | None] = ()
 
     @property
     def form(self) -> Form:
@@ -59,13 +75,19 @@ class Template:
 
 def write_sample(template: Template, constant: Array) -> bytes:
     """Return the sample submission, which lists the ids by row number and predicts the same for each."""
-    setup, text = template.setup, io.StringIO()
+    setup = template.setup
     cells = [setup.target.classes[int(one)] if template.form is Form.CLASS else f"{one:.12g}" for one in constant]
     if template.form is Form.RANKING:
         cells = [" ".join(setup.target.classes[code] for code in np.argsort(-constant)[: template.metric.top_k])]
+    return write_predictions(template, [cells] * len(template.ids))
+
+
+def write_predictions(template: Template, rows: Iterable[Sequence[str]]) -> bytes:
+    """Return a CSV file with these cells beside the template's first ids."""
+    setup, text = template.setup, io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow([*setup.id_columns, *list_columns(setup, template.metric)])
-    writer.writerows([*one.split(SEPARATOR), *cells] for one in template.ids)
+    writer.writerows([*one.split(SEPARATOR), *cells] for one, cells in zip(template.ids, rows, strict=False))
     return text.getvalue().encode()
 
 
@@ -73,13 +95,15 @@ def load_template(setup: PredictionFiles, metric: Metric, architecture: OpenArch
     """Build the template of a published competition from its sample submission. Raises Invalid(BAD_DATA)."""
     try:
         lines, positions = csv.reader(io.StringIO(sample.decode())), range(len(setup.id_columns))
-        ids = [SEPARATOR.join(cells[at] for at in positions) for cells in lines][1:]
+        first = list(islice(lines, 2))[1]
+        ids = [SEPARATOR.join(cells[at] for at in positions) for cells in chain([first], lines)]
     except (UnicodeError, csv.Error, IndexError) as error:
         raise refuse("the host's sample submission is malformed") from error
     rows = architecture.inputs[0].num_values
     if not 0 < rows <= len(ids):
         raise refuse("the host's sample submission does not fit the project's architecture")
-    return Template(setup, metric, ids, rows, architecture.output_specs[0].scale)
+    typical = tuple(map(parse_value, first[len(positions) :]))
+    return Template(setup, metric, ids, rows, architecture.output_specs[0].scale, typical)
 
 
 def convert_predictions(source: Path | Any, template: Template) -> bytes:
@@ -101,7 +125,40 @@ def read_predictions(source: Path | Any, template: Template) -> Array:
     except Invalid as error:
         error.add_note(f"This competition takes a table with {describe_columns(template.setup, template.metric)}.")
         raise
+    if _are_hard_labels(values, template.form):
+        _warn(HARD_LABELS)
+    if _are_far_off(values, template):
+        _warn(FAR_OFF)
     return np.asarray(values[np.argsort(positions[is_scored])])
+
+
+def compute_max_distance(metric: Metric, scale: float) -> float | None:
+    """Return the root mean squared error from which a score may be clipped, or None if the metric is bounded.
+
+    If one block has all of the error, its pseudo-value is up to BLOCKS times the score.
+    """
+    if not (metric.loss_power or metric.needs_nonzero_target):
+        return None
+    is_squared = metric.loss_power == 2 and not metric.takes_root
+    return scale * (sqrt(MAX_LOSS / BLOCKS) if is_squared else MAX_LOSS / BLOCKS)
+
+
+def _are_hard_labels(values: Array, form: Form) -> bool:
+    if form is Form.SCORE and len(np.unique(values)) == 2:  # such as -1 and 1
+        return True
+    return form in (Form.SCORE, Form.PROBABILITY, Form.PROBABILITIES) and bool(np.isin(values, (0, 1)).all())
+
+
+def _are_far_off(values: Array, template: Template) -> bool:
+    limit = compute_max_distance(template.metric, template.scale)
+    if limit is None or len(template.typical) != values.shape[1]:
+        return False
+    return sqrt(np.square(values - np.array(template.typical, float)).mean()) > limit
+
+
+def _warn(message: str) -> None:
+    """Warn about every file. `warnings.warn` would show a message only once in each process."""
+    warnings.warn_explicit(message, UserWarning, "your predictions", 0, module=__name__)
 
 
 def _load(source: Path | Any, template: Template) -> RawTable:
@@ -160,6 +217,8 @@ def _read_values(raw: RawTable, template: Template) -> Array:
     if form is Form.PROBABILITY:
         return _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
     limit = np.inf if form is Form.SCORE else MAX_OUTPUT * template.scale  # operators would clip larger values
+    if template.metric.uses_ranks:
+        return preserve_order(_read_numbers(raw, names, -np.inf, np.inf), limit)
     if template.metric.needs_nonnegative_target:  # log(1 + value) exists above -1
         return _read_numbers(raw, names, 0, limit, tolerance=1)
     return _read_numbers(raw, names, -limit, limit)
@@ -265,6 +324,5 @@ def _read_classes(raw: RawTable, name: str, setup: PredictionFiles) -> Array:
             problem = f"{text[:60]!r}, not a class" if text else "empty"
             raise refuse(f"line {raw.lines[texts.index(text)]}: {name!r} is {problem}")
     example = f"{texts[unlisted[0]][:60]!r} on line {raw.lines[unlisted[0]]}"
-    message = f"A class that no test row has, such as {example}, counts as wrong in {format_count(len(unlisted))}."
-    warnings.warn(message, stacklevel=2)
+    _warn(f"A class that no test row has, such as {example}, counts as wrong in {format_count(len(unlisted))}.")
     return np.where(codes < 0, len(classes), codes)

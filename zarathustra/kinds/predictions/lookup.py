@@ -13,12 +13,14 @@ from zarathustra.formats.open_architecture import Output, encode_open_architectu
 from zarathustra.formats.ops.operations import MAX_EMBEDDINGS
 from zarathustra.formats.preprocessing import Array, PredictionFiles
 from zarathustra.kinds.predictions.description import Form, choose_form
+from zarathustra.scoring.float32.reference import TINY
 
 OUTPUT: Final = "y"
 MAX_ROWS: Final = MAX_EMBEDDINGS
 MAX_CLASSES: Final = 2_048  # up to here, `_compute_class_logits` is exact in float32
 MIN_PROBABILITY: Final = 1e-15  # as on Kaggle, so that one confident mistake does not cost an infinite log loss
 STEP: Final = 2.0**-4  # scales logits exactly, into the range that operators do not clip
+MAX_RANK: Final = 2**24  # more than an entry has rows
 HEADER_BYTES: Final = 2**16
 MAX_WORK: Final = 1_000_000  # per row
 
@@ -64,6 +66,17 @@ def encode_lookup(setup: PredictionFiles, metric: Metric, predictions: Array) ->
 def rank_classes(scores: Array, top_k: int) -> Array:
     """Return the points of a ranking, as rows × classes: `top_k` for the best class, down to 0 for unlisted ones."""
     return np.asarray((top_k - np.argsort(np.argsort(-scores, axis=1, kind="stable"), axis=1)).clip(0))
+
+
+def preserve_order(predictions: Array, limit: float) -> Array:
+    """Replace a column by its ranks if operators would merge some of its values, or clip them to ±`limit`."""
+    columns = []
+    for column in predictions.T:
+        distinct, ranks = np.unique(column, return_inverse=True)
+        stored = distinct.clip(-limit, limit).astype(np.float32)
+        is_intact = np.abs(distinct).max() <= limit and np.diff(np.where(np.abs(stored) < TINY, 0, stored)).all()
+        columns.append(column if is_intact else ranks * (limit / MAX_RANK))
+    return np.column_stack(columns)
 
 
 def _stores_class_numbers(setup: PredictionFiles, metric: Metric) -> bool:

@@ -8,11 +8,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+import numpy as np
+
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores, compute_holdout_gain
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro
+from zarathustra.core.types import MAX_SCORE_MICRO, Micro
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
@@ -21,7 +23,9 @@ from zarathustra.formats.report import ZERO, compute_scores
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import validate_work
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.holdout import score_blocks, validate_baseline
+from zarathustra.scoring.holdout import measure_blocks, score_blocks, validate_baseline
+from zarathustra.scoring.metrics import MICRO
+from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.store.cid import parse_cid
@@ -52,6 +56,24 @@ async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers:
     a file, it would pass its check, nobody would claim, and the owner would get a guaranteed prize back.
     """
     return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
+
+
+def is_clipped(score: int) -> bool:
+    """Return whether a score is the lowest possible one, which operators give to any model with very large errors."""
+    return score <= -MAX_SCORE_MICRO
+
+
+def compute_unclipped_value(artefacts: Artefacts, test_set: bytes, model: bytes) -> float:
+    """Return a model's score in the metric's unit, however large its errors are. Raises Invalid if it has none."""
+    evaluator = _load_evaluator_with_test_set(artefacts.spec, test_set)
+    network, tensors = read_model(artefacts.spec.architecture, model, artefacts.base)
+    measured = measure_blocks(network, build_graph(network, tensors), evaluator, blocks=range(BLOCKS))
+    blocks = list(evaluator.iter_blocks(network.inputs))
+    targets = np.concatenate([evaluator.compute_targets(samples)[0] for samples in blocks])
+    weights = None if evaluator.weight is None else np.concatenate([*map(evaluator.compute_weights, blocks)])
+    if (scores := RowScorer.of(*evaluator.goals).score(measured, targets, weights)) is None:
+        raise Invalid(Reason.OUT_OF_RANGE, "the predictions are too large to score")
+    return artefacts.spec.measure.to_value(round(scores[0] * MICRO))
 
 
 def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:

@@ -1,6 +1,7 @@
 """Tests of building a competition on prediction files: its scores, its split, and what its public files reveal."""
 
 import io
+import warnings
 from functools import partial
 from pathlib import Path
 
@@ -20,10 +21,11 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.kinds.predictions import competition as prediction_files
 from zarathustra.kinds.predictions.data_folder import list_data_files
-from zarathustra.kinds.predictions.description import PROMISE
+from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS, PROMISE
 from zarathustra.kinds.predictions.entries import convert_predictions
+from zarathustra.kinds.predictions.restoring import restore_predictions
 from zarathustra.sdk.competitions.creating.creation import init_competition
-from zarathustra.sdk.evaluation.holdout import score_as_operators
+from zarathustra.sdk.evaluation.holdout import compute_unclipped_value, is_clipped, score_as_operators
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.publishing.folders import load_project
 
@@ -81,6 +83,70 @@ async def test_operators_score_predictions_as_scikit_learn_does(tmp_path, metric
     assert found == pytest.approx(expected(labels, predictions), rel=1e-5, abs=1e-6)
     dummies = await score_as_operators(draft.artefacts, draft.artefacts.data, [draft.artefacts.parameters])
     assert dummies[0].code.name == "VALID"
+
+
+def restore(draft, model):
+    sample = draft.artefacts.attachments["sample_submission.csv"]
+    return pd.read_csv(io.BytesIO(restore_predictions(draft.artefacts.spec, sample, model)))
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize("metric", CASES)
+def test_entry_is_restored_as_a_file_that_gives_the_same_entry(tmp_path, metric):
+    labels, predictions, _ = CASES[metric]
+    draft = build(tmp_path, make_solution(y=labels), metric=metric)
+    model = convert_predictions(make_solution(y=predictions), get_template(draft))
+    assert convert_predictions(restore(draft, model), get_template(draft)) == model
+
+
+@pytest.mark.parametrize(
+    ("labels", "columns"),
+    [
+        ({"y": BINARY}, {"y": CHANCES.round(2)}),
+        ({"a": BINARY, "b": GRADES % 2}, {"a": CHANCES.round(2), "b": 0.3}),
+        ({"y": np.resize([*"abc"], ROWS)}, {"a": 0.7 * BINARY, "b": 0.7 * (1 - BINARY), "c": 0.3}),
+    ],
+)
+def test_probabilities_are_restored_as_they_were_written(tmp_path, labels, columns):
+    draft, entry = build(tmp_path, make_solution(**labels), metric="log-loss"), make_solution(**columns)
+    assert restore(draft, convert_predictions(entry, get_template(draft))).equals(entry)
+
+
+@pytest.mark.parametrize(
+    ("metric", "labels", "columns"),
+    [
+        ("auc", BINARY, {"y": CHANCES > 0.5}),
+        ("auc", BINARY, {"y": 0}),
+        ("average-precision", BINARY, {"y": 2 * BINARY - 1}),
+        ("log-loss", BINARY, {"y": CHANCES.round()}),
+        ("log-loss", BINARY, {"0": 1 - BINARY, "1": BINARY}),
+        ("log-loss", GRADES, {str(grade): 1 * (grade == NEAR_GRADES) for grade in range(1, 6)}),
+    ],
+)
+def test_hard_labels_get_a_warning_every_time(tmp_path, metric, labels, columns):
+    template = get_template(build(tmp_path, make_solution(y=labels), metric=metric))
+    with warnings.catch_warnings(record=True, action="default") as caught:
+        for _ in range(2):
+            convert_predictions(make_solution(**columns), template)
+    assert [str(one.message) for one in caught] == [HARD_LABELS] * 2
+
+
+@pytest.mark.parametrize("predictions", [1 + 1e-12 * GUESSES, 1e-20 * GUESSES, GUESSES**9])
+async def test_spearman_ranks_predictions_that_float32_cannot_hold(tmp_path, predictions):
+    draft = build(tmp_path, make_solution(y=NUMBERS / 1e9), metric="spearman")
+    expected = stats.spearmanr(NUMBERS, predictions).statistic
+    assert await score(draft, make_solution(y=predictions)) == pytest.approx(expected, abs=1e-6)
+
+
+@pytest.mark.parametrize(("metric", "outlier"), [("rmse", 2e7), ("mae", 5e8), ("r2", 3e6), ("mape", 5e9)])
+async def test_clipped_score_gets_a_warning_and_has_a_real_value(tmp_path, metric, outlier):
+    draft, predictions = build(tmp_path, make_solution(y=NUMBERS), metric=metric), np.append(outlier, GUESSES[1:])
+    with pytest.warns(UserWarning, match=FAR_OFF):
+        model = convert_predictions(make_solution(y=predictions), get_template(draft))
+    scores = await score_as_operators(draft.artefacts, draft.test_set, [model, draft.artefacts.parameters])
+    assert [is_clipped(one.challenger_score) for one in scores] == [True, False]
+    expected = CASES[metric][2](NUMBERS, predictions)
+    assert compute_unclipped_value(draft.artefacts, draft.test_set, model) == pytest.approx(expected)
 
 
 async def test_class_probabilities_are_matched_by_column_name(tmp_path):

@@ -25,13 +25,16 @@ from devnet.monitoring import PROGRAM, start_prometheus
 from devnet.network import build_specs, run_devnet, start_services
 from devnet.parts.chain import ChainError
 from devnet.parts.chains import DEFAULT_CHAIN
+from devnet.parts.kafka_jars import KafkaSetupError
 from devnet.paths import RUNS, name_run
 from devnet.resume import SITES, claim_directory, keep_devnet
 from devnet.running.memory import sample_memory
+from devnet.running.processes import ProcessError
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
 from devnet.summary import print_closing, write_summary
 from devnet.up import stay_up
+from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem
 from zarathustra.telemetry.log import configure_logging
 
 # Only votes in the certificate are paid, so the aggregator waits for manually added operators, which are slower.
@@ -41,7 +44,7 @@ JOINING_BLOCKS = 3
 def main() -> int:
     """Run the command, and return the exit status.
 
-    The status is 0 if all checks passed, 1 if one failed, 2 if no chain is available, and 130 after Ctrl-C.
+    The status is 0 if all checks passed, 1 if one failed, 2 if the network cannot start, and 130 after Ctrl-C.
     """
     parser = build_parser()
     arguments = parser.parse_args()
@@ -58,13 +61,23 @@ def main() -> int:
     console = Console()
     if arguments.command == "fund":
         return give_coins(arguments.address, arguments.directory, console)
+    return run_network(arguments, console)
+
+
+def run_network(arguments: argparse.Namespace, console: Console) -> int:
+    """Check the machine, run a command that starts a network, and return the exit status."""
+    say = partial(console.print, markup=False, highlight=False, soft_wrap=True)
+    if problem := find_seccomp_problem():
+        say(problem)
+        return 2
+    announce_missing_landlock(say)
     directory = (arguments.directory or RUNS / name_run()).resolve()
     try:
         with claim_directory(directory, can_resume=arguments.command == "up"):
             configure_logging("devnet", stream=(directory / "devnet.log").open("a"))
             return asyncio.run(until_signalled(build_command(arguments, directory, console)))
-    except ChainError as error:
-        console.print(str(error), markup=False, highlight=False, soft_wrap=True)
+    except (ChainError, KafkaSetupError, ProcessError) as error:
+        say(str(error))
         return 2
     except (KeyboardInterrupt, asyncio.CancelledError):
         console.print("stopped; no process is left")

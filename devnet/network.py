@@ -55,6 +55,7 @@ from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import FLOAT32_LARGE, LARGE
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.settings import PREFIX, list_variables
+from zarathustra.sandbox.support import has_landlock
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFile, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -326,6 +327,8 @@ class SpecBuilder:
             "NODE_API_LISTEN": "127.0.0.1:0",  # a free port, which the service logs
             "LOG_LEVEL": "INFO",
         }
+        if not has_landlock():
+            self._shared["ALLOW_NO_LANDLOCK"] = "true"
 
     def service(self, name: str, module: str, **environment: str) -> ProcessSpec:
         return self._build(name, module, self._shared, environment)

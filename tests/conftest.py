@@ -10,6 +10,8 @@ import pytest
 import structlog
 from hypothesis import HealthCheck, settings
 
+from zarathustra.sandbox.support import announce_missing_landlock
+
 pytest_plugins = ["tests.kit.downloads"]
 
 DOWNLOADS = frozenset({"emulated_arm", "hub", "kubo_url", "model_packages"})  # fixtures
@@ -27,6 +29,10 @@ UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow]) 
 settings.register_profile("random", UNTIMED, derandomize=False)
 settings.register_profile("fixed", UNTIMED, derandomize=True)
 settings.load_profile("fixed")
+
+
+def pytest_sessionstart() -> None:
+    announce_missing_landlock()  # or it would land in the output of whichever test first uses the sandbox
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker

@@ -16,6 +16,7 @@ from tools.progress import Progress
 from tools.real_parts import find_built_geth, install_parts
 from tools.schedule import Check, Result, run_checks
 from tools.selection import GATE, NIGHTLY, build_commands
+from zarathustra.sandbox.support import announce_missing_landlock
 
 CORES = os.cpu_count() or 1
 SPARE = 2  # extra parallel checks in the gate, because many tests wait for a process or a block
@@ -181,6 +182,7 @@ def main() -> int:
     except ValueError as error:
         parser.error(str(error))
     is_first = not (arguments.only or arguments.rest or arguments.nightly)
+    announce_missing_landlock()
     variables = environment() | (install_parts() if arguments.nightly else find_built_geth())
     cores = max(1, arguments.jobs or CORES + (0 if arguments.nightly else SPARE))
     try:

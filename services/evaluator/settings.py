@@ -23,5 +23,9 @@ class Settings:
         "also evaluate `float32-large` and `exact-large` projects: four times as long, up to 3 GiB per worker",
         default=False,
     )
+    allow_no_landlock: bool = setting(
+        "on a kernel without Landlock, use seccomp alone; for development only, so Compose and Helm do not offer it",
+        default=False,
+    )
     max_waiting: int = setting("requests per priority that may wait, in addition to `WORKERS`", default=4)
     log_level: str = setting("minimum log level", default="INFO")

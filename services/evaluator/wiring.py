@@ -17,7 +17,7 @@ from services.evaluator.handlers import build_engines_handler, build_evaluate_ha
 from services.evaluator.lending import Lender, Replica
 from services.evaluator.peers import Peers
 from services.evaluator.settings import Settings
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import (
@@ -30,6 +30,7 @@ from zarathustra.runtime.http import build_app
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.version import VERSION
+from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem, find_server_problem
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.pool import GetPriority, ScorerPool
@@ -44,6 +45,8 @@ START_RETRY_SECONDS = 10.0
 
 async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scorer] = Scorer) -> None:
     """Run the evaluator service until it is stopped."""
+    validate_sandbox(settings)
+    announce_missing_landlock(runtime.log.warning)
     pinned = CUDA_WORKER if settings.cuda else PINNED_WORKER
     scorer = partial(
         scorer_class, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large
@@ -81,6 +84,13 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
                 path, build_app(runtime.health, runtime.metrics, routes), runtime.stop
             )
         await serve(runtime, settings.http_listen, jobs, routes)
+
+
+def validate_sandbox(settings: Settings) -> None:
+    """Raise Invalid if this machine lacks a layer of the sandbox that the settings require."""
+    needs_landlock = settings.cuda or not settings.allow_no_landlock
+    if problem := find_server_problem() if needs_landlock else find_seccomp_problem():
+        raise Invalid(Reason.SANDBOX_UNAVAILABLE, problem)
 
 
 def export_worker_usage(runtime: Runtime) -> None:

@@ -17,6 +17,7 @@ def build_chart_settings() -> str:
     """Build the chart's `settings.json`, which its templates use to validate values and to mount files and secrets."""
     document = {service: _describe(settings_class) for service, settings_class in SERVICES.items()}
     del document["chain"]  # templates/testnet/chain.yaml runs it, so it is not one of `services`
+    del document["evaluator"]["ALLOW_NO_LANDLOCK"]  # so the chart rejects it: operators keep both layers
     document["dropbox"] = {name: document["gateway"][name] for name in UPLOAD_SERVICE}
     return json.dumps(document, indent=1) + "\n"
 

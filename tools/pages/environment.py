@@ -38,6 +38,7 @@ def build_environment(compose: str) -> str:
             name = field.name.upper()
             if is_set.isdisjoint({name, f"{name}_FILE"}) and not field.metadata[MEANING].startswith(OBSOLETE):
                 fields.setdefault(name, field)
+    del fields["ALLOW_NO_LANDLOCK"]  # Compose does not pass it on: operators keep both layers
     required = [name for name, field in fields.items() if _is_required(field)]
     optional = [name for name in fields if name not in required]
     parts = [INTRODUCTION, "# ---- required\n", *(_describe(fields[name]) for name in required)]

@@ -28,7 +28,7 @@ COMMANDS: Final[Mapping[str, Sections]] = {
         "Run your own network": "create admit allow set-address upgrade",
     },
     "operator": {
-        "Set up and check": "init doctor status",
+        "Set up and check": "check-server init doctor status",
         "Set up step by step, without init": "keygen fund register set-gateway seal export-env",
         "Manage stake and fees": "top-up claim unjail",
         "Use restaked stake": "back read-backing share-fees slash-backing",
@@ -60,7 +60,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Contents of the network file": "--ipfs-api-url --upload-url --format --engine",
     },
     "network create": {
-        "Any network": "--chain --image",
+        "Any network": "--chain --image --other-server",
         "TLS and reverse proxy": "--certificate --certificate-key --behind-proxy --port",
         "Public chain": "--operator --public-rpc-url --rpc-url-file --preset --parameters --usdc",
         "Paying for the deployment": "--key-file --password-file --yes",
@@ -69,7 +69,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Network and account": "--network --allow-private-network --key-file --password-file",
         "Stake and gas": "--stake --restake --gas",
         "Services": "--for --domain --kafka --image --namespace --set",
-        "Checks and prompts": "--no-check --wait --yes",
+        "Checks and prompts": "--no-check --other-server --wait --yes",
     },
     "project init": {
         "A continuous project from your PyTorch model": (

@@ -4,7 +4,9 @@
     Landlock    no file access; no TCP from ABI 4; no signals to other processes from ABI 6
     seccomp     only the system calls listed in `seccomp`; no sockets or signals on any kernel
 
-Requires Linux ≥ 5.13 on x86-64 or aarch64. The sandbox cannot be turned off: if a layer is missing, `enter` raises.
+Requires Linux on x86-64 or aarch64. The sandbox cannot be turned off: if a layer is missing, `enter` raises. The one
+exception is a kernel without Landlock, if the parent accepts that. Seccomp alone still allows no call that takes a
+path, creates a descriptor, or starts or signals a process. A device's ioctl can do more, so it always needs Landlock.
 """
 
 import ctypes
@@ -19,12 +21,16 @@ from functools import cache
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.seccomp import AUDIT_ARCH, build_filter
+from zarathustra.sandbox.support import (
+    SECCOMP_ONLY_VARIABLE,
+    SYS_LANDLOCK_CREATE_RULESET,
+    has_landlock,
+    read_landlock_abi,
+)
 
 PR_SET_PDEATHSIG, PR_SET_DUMPABLE, PR_SET_NO_NEW_PRIVS = 1, 4, 38
-# The same numbers on both architectures.
-SYS_LANDLOCK_CREATE_RULESET, SYS_LANDLOCK_RESTRICT_SELF = 444, 446
+SYS_LANDLOCK_RESTRICT_SELF = 446  # the same on both architectures
 SYS_SECCOMP = {"x86_64": 317, "aarch64": 277}
-LANDLOCK_CREATE_RULESET_VERSION = 1
 SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_TSYNC = 1, 1
 
 # File rights by the Landlock ABI version that introduced them. A kernel rejects rights that it does not know.
@@ -74,7 +80,9 @@ def enter(limits: Limits, *, parent: int) -> None:
     die_with(parent)  # must follow the change of user, which clears this setting
     _prctl(PR_SET_DUMPABLE, 0)  # other processes of the same user cannot trace it or read its /proc files
     _prctl(PR_SET_NO_NEW_PRIVS, 1)
-    _restrict_with_landlock()
+    is_landlock_optional = SECCOMP_ONLY_VARIABLE in os.environ and not limits.devices
+    if not is_landlock_optional or has_landlock():
+        _restrict_with_landlock()
     _restrict_with_seccomp(program)
 
 
@@ -139,8 +147,7 @@ def _set_rlimit(kind: int, soft: int, hard: int) -> None:
 
 def _restrict_with_landlock() -> None:
     """Apply a Landlock ruleset that denies every access right that this kernel supports."""
-    abi = _libc.syscall(SYS_LANDLOCK_CREATE_RULESET, None, ctypes.c_size_t(0), LANDLOCK_CREATE_RULESET_VERSION)
-    attributes = build_ruleset(abi)
+    attributes = build_ruleset(read_landlock_abi())
     ruleset = _libc.syscall(SYS_LANDLOCK_CREATE_RULESET, attributes, ctypes.c_size_t(len(attributes)), 0)
     if ruleset < 0:
         raise _unavailable_error("cannot create Landlock ruleset", errno=ctypes.get_errno())

@@ -17,6 +17,7 @@ from typing import Any, BinaryIO, cast
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BYTES, WAIT
+from zarathustra.sandbox.support import SECCOMP_ONLY_VARIABLE, announce_missing_landlock, has_landlock
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
 SEND_BYTES = 1 << 18
@@ -191,11 +192,17 @@ async def start_sandboxed(module: str, environment: Mapping[str, str]) -> tuple[
     `environment` is the process's entire environment (not even PATH is inherited) and must contain no secrets. The
     module must call `worker.serve_sandboxed` or `zygote.serve_forked`. Raises Retry(SANDBOX_UNAVAILABLE) if no greeting
     arrives or the system is not Linux.
+
+    On a kernel without Landlock, the process uses seccomp alone. A service must therefore check
+    `support.find_server_problem` when it starts.
     """
     if sys.platform != "linux":
         raise Retry(
             Reason.SANDBOX_UNAVAILABLE, "models are scored in a sandbox, which requires Linux", here=sys.platform
         )
+    if not has_landlock():
+        announce_missing_landlock()
+        environment = {**environment, SECCOMP_ONLY_VARIABLE: "1"}
     ours, theirs = socket.socketpair()
     with theirs:
         process = await asyncio.create_subprocess_exec(

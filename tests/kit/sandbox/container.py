@@ -4,9 +4,11 @@ The profile blocks some system calls before our own filter sees them.
 """
 
 import ctypes
+import errno
 import struct
 
-from zarathustra.sandbox.seccomp import ALLOW, JUMP_EQUAL, LOAD, OFFSET_NUMBER, REFUSE, RETURN
+from zarathustra.sandbox.seccomp import ALLOW, ERRNO, JUMP_EQUAL, LOAD, OFFSET_NUMBER, REFUSE, RETURN
+from zarathustra.sandbox.support import SYS_LANDLOCK_CREATE_RULESET
 
 # x86-64 system calls that the default Docker and containerd profiles deny to a container without capabilities.
 REFUSED = {
@@ -27,9 +29,18 @@ class Program(ctypes.Structure):
 
 def enter_container() -> None:
     """Block the system calls in REFUSED for this process and its children. Raises OSError."""
+    block_calls(REFUSED.values(), REFUSE)
+
+
+def hide_landlock() -> None:
+    """Make this process and its children see a kernel without Landlock."""
+    block_calls([SYS_LANDLOCK_CREATE_RULESET], ERRNO | errno.ENOSYS)
+
+
+def block_calls(numbers, action: int) -> None:
     instructions = [(LOAD, 0, 0, OFFSET_NUMBER)]
-    for number in REFUSED.values():
-        instructions += [(JUMP_EQUAL, 0, 1, number), (RETURN, 0, 0, REFUSE)]
+    for number in numbers:
+        instructions += [(JUMP_EQUAL, 0, 1, number), (RETURN, 0, 0, action)]
     instructions.append((RETURN, 0, 0, ALLOW))
     program = Program(len(instructions), b"".join(struct.pack("=HBBI", *instruction) for instruction in instructions))
     libc = ctypes.CDLL(None, use_errno=True)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from zarathustra.sandbox import isolation
+from zarathustra.sandbox import isolation, support
 
 DEADLINE_SECONDS = 60
 LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024)
@@ -61,6 +61,8 @@ def serve_in_fork(serve: Callable[[int], object]) -> Iterator[tuple[socket.socke
         try:
             ours.close()
             faulthandler.disable()  # pytest's handler could write to a reused file descriptor
+            if not support.has_landlock():
+                os.environ[support.SECCOMP_ONLY_VARIABLE] = "1"  # as `start_sandboxed` does
             serve(theirs.fileno())
             status = 0
         except SystemExit as error:

@@ -40,6 +40,7 @@ class Replica:
 async def run_replica(address: str, **settings: str) -> AsyncIterator[Replica]:
     """Run an evaluator service at host:port for the duration of the block, without waiting until it is ready."""
     environment = {"HTTP_LISTEN": address, "LOG_LEVEL": "WARNING", "PATH": os.environ["PATH"]} | settings
+    environment.setdefault("ALLOW_NO_LANDLOCK", "true")
     process = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "services.evaluator", cwd=ROOT, env=environment
     )

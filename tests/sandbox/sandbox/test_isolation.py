@@ -18,14 +18,17 @@ from pathlib import Path
 
 import pytest
 
+from tests.kit.sandbox.container import hide_landlock
 from tests.kit.sandbox.jailed import LIMITS, run_in_fork, run_jailed, serve_in_fork
-from zarathustra.sandbox import isolation, seccomp
+from zarathustra.sandbox import isolation, seccomp, support
 
 MIB = 1 << 20
 BYTES_TO_READ = 0x541B  # FIONREAD, which every socket supports
 UNAVAILABLE = "Retry: sandbox_unavailable"
 MACHINE = platform.machine()
 SYS_PRCTL = {"x86_64": 157, "aarch64": 167}
+
+needs_landlock = pytest.mark.skipif(not support.has_landlock(), reason="this kernel has no Landlock")
 
 
 def test_benign_program_runs_in_the_sandbox() -> None:
@@ -136,11 +139,12 @@ def test_landlock_alone_blocks_the_actions_that_its_version_covers(act: Callable
         isolation._restrict_with_landlock()
         return act()
 
-    if get_landlock_version() < since:
+    if support.read_landlock_abi() < since:
         pytest.skip("this kernel's Landlock does not know it")
     assert run_in_fork(restrict).report.startswith("PermissionError")
 
 
+@needs_landlock
 def test_landlock_leaves_no_descriptor_open() -> None:
     def restrict() -> int:
         os.close(0)
@@ -151,11 +155,37 @@ def test_landlock_leaves_no_descriptor_open() -> None:
     assert run_in_fork(restrict).report == "0"
 
 
-def get_landlock_version() -> int:
-    version: int = ctypes.CDLL(None).syscall(isolation.SYS_LANDLOCK_CREATE_RULESET, None, ctypes.c_size_t(0), 1)
-    return version
+@pytest.mark.parametrize(
+    "act",
+    [
+        lambda: Path(__file__).read_text(),
+        lambda: os.listdir("."),
+        socket.socket,
+        os.fork,
+        lambda: os.kill(os.getpid(), 0),
+    ],
+    ids=["read", "list", "socket", "fork", "signal"],
+)
+def test_seccomp_alone_forbids_files_sockets_and_processes(act: Callable[[], object]) -> None:
+    def enter() -> object:
+        hide_landlock()
+        os.environ[support.SECCOMP_ONLY_VARIABLE] = "1"
+        isolation.enter(LIMITS, parent=os.getppid())
+        return act()
+
+    assert run_in_fork(enter).report.startswith("PermissionError: [Errno 1]")
 
 
+def test_worker_with_a_device_never_runs_without_landlock() -> None:
+    def enter() -> None:
+        hide_landlock()
+        os.environ[support.SECCOMP_ONLY_VARIABLE] = "1"
+        isolation.enter(replace(LIMITS, devices=frozenset({0})), parent=os.getppid())
+
+    assert run_in_fork(enter).report.startswith(f"{UNAVAILABLE}: Landlock is not enabled")
+
+
+@needs_landlock
 def test_ioctl_is_allowed_only_on_device_descriptors() -> None:
     """A GPU driver needs ioctl on its device and runs its own thread. A socket stands in for the device."""
     device, other = socket.socketpair()
@@ -189,7 +219,7 @@ def test_sandbox_fails_to_start_in_a_multithreaded_process() -> None:
         (
             isolation.SYS_LANDLOCK_CREATE_RULESET,
             2,
-            isolation.LANDLOCK_CREATE_RULESET_VERSION,
+            support.LANDLOCK_CREATE_RULESET_VERSION,
             "Landlock is not enabled",
         ),
         (isolation.SYS_LANDLOCK_CREATE_RULESET, 2, 0, "cannot create Landlock ruleset"),
@@ -199,6 +229,7 @@ def test_sandbox_fails_to_start_in_a_multithreaded_process() -> None:
     ],
     ids=["no_landlock", "ruleset", "landlock", "seccomp", "prctl"],
 )
+@needs_landlock
 def test_sandbox_fails_to_start_if_the_kernel_rejects_a_layer(call: int, argument: int, value: int, cause: str) -> None:
     """A seccomp filter simulates such a kernel by rejecting the system call with the given argument."""
     number, place = seccomp.OFFSET_NUMBER, seccomp.OFFSET_DESCRIPTOR + 8 * argument

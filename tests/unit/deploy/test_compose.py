@@ -51,7 +51,7 @@ def test_every_container_has_the_variables_its_service_needs(container: str) -> 
 @pytest.mark.parametrize("container", [name for name, service in OWN.items() if service in ("store", "evaluator")])
 def test_container_without_the_env_file_gets_each_of_its_own_settings(container: str) -> None:
     settings = {name.upper() for name in SERVICES[OWN[container]].__annotations__}
-    assert settings <= CONTAINERS[container]["environment"].keys()
+    assert settings - {"ALLOW_NO_LANDLOCK"} <= CONTAINERS[container]["environment"].keys()
 
 
 def test_every_container_variable_is_a_known_setting() -> None:
@@ -119,6 +119,13 @@ def test_demo_jobs_import_without_the_java_runtime_that_the_image_lacks() -> Non
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)  # noqa: S603  # our own arguments
 
 
+def test_compose_helm_and_the_image_never_allow_a_kernel_without_landlock() -> None:
+    assert "ALLOW_NO_LANDLOCK" in list_variables(SERVICES["evaluator"])
+    writers = (ROOT / "zarathustra/sdk/operators", ROOT / "zarathustra/sdk/administration")  # of .env and values files
+    files = [ROOT / "compose.yaml", *(path for folder in (ROOT / "deploy", *writers) for path in folder.rglob("*"))]
+    assert [path for path in files if path.is_file() and b"ALLOW_NO_LANDLOCK" in path.read_bytes()] == []
+
+
 def test_container_logs_are_limited_in_size() -> None:
     assert {container["logging"]["options"]["max-size"] for container in CONTAINERS.values()} == {"20m"}
 
@@ -130,7 +137,7 @@ def test_evaluators_get_their_settings_but_no_secrets_or_outbound_access() -> No
         ("demo-evaluator", "scoring"),
         ("relayer-evaluator", "relayer-scoring"),
     ):
-        assert CONTAINERS[name]["environment"].keys() == settings
+        assert CONTAINERS[name]["environment"].keys() == settings - {"ALLOW_NO_LANDLOCK"}
         assert "env_file" not in CONTAINERS[name]
         assert CONTAINERS[name]["networks"] == [network]
 

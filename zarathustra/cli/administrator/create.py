@@ -27,6 +27,7 @@ from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, json_option, 
 from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.hosting import image_option, normalize_domain
 from zarathustra.cli.reader.config import adopt_network
+from zarathustra.cli.server_check import other_server_option, validate_server
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
@@ -78,6 +79,7 @@ PUBLIC_OPTIONS: Final = ("operators", "public_rpc_urls", "rpc_url_file", "preset
 @click.option("--usdc", type=ADDRESS, help="The token to call USDC on a test chain. Default: Circle's, on Sepolia.")
 @address_options
 @image_option
+@other_server_option
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
 @json_option
 @optional_account_options
@@ -105,7 +107,9 @@ def create(
         for one in context.command.params:
             if one.name in PUBLIC_OPTIONS and context.get_parameter_source(one.name) is ParameterSource.COMMANDLINE:
                 raise click.UsageError(f"{one.opts[0]} is only for a public chain")
-        create_private(build_address(domain, options), parameters, ":".join(options["image"]), steps)
+        address = build_address(domain, options)
+        validate_server(is_elsewhere=options["other_server"])
+        create_private(address, parameters, ":".join(options["image"]), steps)
     elif any(options[name] for name in ADDRESS_OPTIONS):
         raise click.UsageError("the options for a certificate and a reverse proxy are only for --chain private")
     elif not options["public_rpc_urls"]:
@@ -114,6 +118,7 @@ def create(
         raise click.UsageError("a public chain needs an account: run `zarathustra config init`, or pass --key-file")
     else:
         founding = _build_founding(normalize_domain(domain), account, options)
+        validate_server(is_elsewhere=options["other_server"])
         _create_public(founding, account, parameters, steps, options)
 
 

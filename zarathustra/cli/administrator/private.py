@@ -17,6 +17,7 @@ from zarathustra.cli.context import ADDRESS, AMOUNT, FOLDER, Steps, echo_command
 from zarathustra.cli.extras import require_package
 from zarathustra.cli.hosting import parse_image
 from zarathustra.cli.running import act
+from zarathustra.cli.server_check import require_sandbox
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
@@ -61,6 +62,8 @@ def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: 
     if is_unpublished or url.endswith("/"):  # somebody has edited .env
         advice = f"run `zarathustra network set-address FOLDER {url}`"
         raise Invalid(Reason.BAD_SETTING, f"URL does not fit the other settings in .env: {advice}")
+    if not PrivateFolder(folder).network_file.exists():
+        require_sandbox()  # the folder may come from another machine, and a container may lack what its host has
     on_step = partial(echo_step, as_json=False)
     asyncio.run(bootstrap_network(PrivateFolder(folder), url, rpc_url=CHAIN_URL, chain_id=chain_id, on_step=on_step))
     click.echo(f"The contracts of {url} are ready.")

@@ -29,6 +29,7 @@ from zarathustra.cli.operator.stake import parse_stake, read_stake_token, run_wi
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.reader.config import NETWORK_SOURCE, adopt_network, find_or_create_profile, private_option
 from zarathustra.cli.running import read
+from zarathustra.cli.server_check import other_server_option, validate_server
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.reasons import Reason
@@ -105,6 +106,7 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
     help="A setting of the services, such as your own ETH_RPC_URLS. Can be repeated.",
 )
 @click.option("--no-check", is_flag=True, help="Do not try the RPC nodes, if only your containers can reach them.")
+@other_server_option
 @click.option("--wait", is_flag=True, help="Wait until your account is funded and admitted.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
 @click.option("--key-file", type=FILE, help="The keystore that pays the stake. Default: your profile's, or a new one.")
@@ -121,6 +123,7 @@ def init(folder: Path | None, wait: bool, yes: bool, as_json: bool, **options: A
     login in the KAFKA_… variables of docs/reference/settings.md.
     """
     require_package("aiokafka")
+    validate_server(is_elsewhere=options["other_server"] or options["platform"] == "kubernetes")
     setup = _open_setup(folder or Path("my-operator"), Steps(as_json=as_json), options)
     costs, upload = setup.check(is_waiting=wait)
     setup.show_plan(costs, upload)

@@ -20,6 +20,7 @@ from zarathustra.cli.operator.stake import (
     withdraw_stake,
 )
 from zarathustra.cli.operator.votes import export_votes, import_votes
+from zarathustra.cli.server_check import check_server
 
 
 @click.group(cls=SectionedGroup)
@@ -28,6 +29,7 @@ def operator() -> None:
 
 
 for command in (
+    check_server,
     init,
     keygen,
     fund,

@@ -27,6 +27,7 @@ from zarathustra.cli.context import (
 from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act, read, read_token
+from zarathustra.cli.server_check import other_server_option, validate_server
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited
 from zarathustra.core.formatting.amounts import Token
@@ -77,6 +78,7 @@ def parse_stake(text: str, token: Token) -> Wei:
 )
 @restake_option
 @click.option("--rewards-receiver", type=ADDRESS, help="The account that fees are credited to. Default: yours.")
+@other_server_option
 @owner_options
 def register(
     folder: Path, stake: str | None, percent: int | None, rewards_receiver: Address | None, **options: Any
@@ -89,6 +91,7 @@ def register(
     """
     if stake is None and percent is None:
         raise click.UsageError("Missing option '--stake'.")
+    validate_server(is_elsewhere=options.pop("other_server"))
     keys, record, as_json = KeyFolder(folder), options["network"].record, options.pop("as_json")
     token = read_stake_token(options["network"])
     deposit = record.parameters.min_stake if stake is None else parse_stake(stake, token)

@@ -1,5 +1,7 @@
 # Two commands matter: `make demo` and `make test`. Both install what they need first.
 PYTHON ?= python3
+NO_PYTHON = $(PYTHON) was not found. Install Python 3.11 to 3.14, or name it, as in `make demo PYTHON=python3.13`
+PREPARE = $(if $(shell command -v $(PYTHON);),$(PYTHON) tools/prepare.py,$(error $(NO_PYTHON)))
 RUN := .venv/bin/python
 # Some machines forbid Python to keep what it compiled. A test run starts a thousand Pythons, a network fourteen.
 export PYTHONDONTWRITEBYTECODE :=
@@ -10,10 +12,10 @@ help:
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "make %-16s %s\n", $$1, $$2}'
 
 prepare: ## install everything, locked by hash (a second run does nothing)
-	@$(PYTHON) tools/prepare.py --checks
+	@$(PREPARE) --checks
 
 packages: # what the product needs, without torch and the Solidity tools
-	@$(PYTHON) tools/prepare.py
+	@$(PREPARE)
 
 demo: packages ## run a competition on real data, and f(x) = x² with lying operators
 	@$(RUN) -m devnet demo $(ARGS)
@@ -48,11 +50,12 @@ mutate-solidity: prepare ## mutation testing of one contract with slither-mutate
 	    "$(CURDIR)/.cache/slither/bin/slither-mutate" $(or $(FILE),$(error set FILE)) --timeout 1800 \
 	    --test-cmd "forge test --match-path '$(or $(TESTS),$(error set TESTS))'" $(ARGS)
 
-generate: prepare ## regenerate protobuf code, ABI and reference pages
+generate: prepare ## regenerate protobuf code, ABI, reference pages and the lists of packaged files
 	@.cache/protoc/protoc -I proto --python_out=. --pyi_out=. proto/zarathustra/v1/*.proto
 	@$(RUN) contracts/tools/export_abi.py
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" npm run --silent build --prefix services/portal/wallet
 	@$(RUN) -m tools.documents
+	@$(RUN) -m tools.packaged_files
 
 build: prepare ## the Python package, the Helm chart and the schemas of files, in dist/
 	@$(RUN) -m hatchling build -d dist

@@ -25,6 +25,8 @@ class BuildHook(BuildHookInterface):  # type: ignore[type-arg]
         if version != "editable":
             subprocess.run([sys.executable, "-m", "tools.stubs", self._stubs.name], cwd=self.root, check=True)
             build_data["force_include"][str(Path(self._stubs.name, "zarathustra"))] = "zarathustra"
+            for library in Path(self.root).glob("zarathustra/scoring/float32/lib/kernels-*.so"):
+                build_data["force_include"][str(library)] = str(library.relative_to(self.root))
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._stubs.cleanup()
@@ -36,6 +38,5 @@ class BuildHook(BuildHookInterface):  # type: ignore[type-arg]
         """
         if HAS_KERNELS:
             subprocess.run([sys.executable, Path(self.root, "tools/kernels.py")], check=True)
-            build_data["artifacts"].append("/zarathustra/scoring/float32/lib/kernels-*.so")
         else:
             build_data["infer_tag"] = True  # so that nobody installs this wheel on an operator's machine

@@ -28,8 +28,11 @@ WHEEL_PATH: Final = CLIENT_WHEEL_PATH.format(version=VERSION)
 DIST_INFO: Final = f"zarathustra_avs-{VERSION}.dist-info"
 WHEEL_FILE: Final = b"Wheel-Version: 1.0\nGenerator: zarathustra\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 PACKAGE: Final = Path(version.__file__).parents[1]
+PORTAL: Final = Path(__file__).parent
+# A release's wheel and the image have pyproject.toml and LICENSE next to this module.
+ROOT: Final = PORTAL if (PORTAL / "pyproject.toml").is_file() else PACKAGE.parent
 SERVER_FOLDER: Final = "zarathustra/network/"
-# A checkout can have stray files, such as an editor's backups, which must not be published.
+KERNELS: Final = "zarathustra/scoring/float32/lib/kernels-*.so"
 SUFFIXES: Final = frozenset({".json", ".md", ".py", ".pyi", ".safetensors", ".so", ".toml", ".typed"})
 CHUNK_BYTES: Final = 1 << 16
 
@@ -58,14 +61,15 @@ class ClientWheel:
         return response
 
 
-def build_wheel() -> bytes:
+def build_wheel(root: Path = ROOT) -> bytes:
     """Return the client wheel. The same files give the same bytes, so replicas agree."""
-    # A release's wheel and the image have pyproject.toml and LICENSE next to this module.
-    root = next(one for one in (Path(__file__).parent, PACKAGE.parent) if (one / "pyproject.toml").is_file())
     config = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))
-    files = dict(_read_folder(PACKAGE, "zarathustra"))
-    for source, target in config["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"].items():
-        files.update(_read_folder(root / source, target))  # only a checkout has these outside the package
+    found = _list_installed() if root == PORTAL else _list_checkout(root)
+    files = {
+        name: path.read_bytes()
+        for name, path in sorted(found)
+        if path.suffix in SUFFIXES and "/." not in name and not name.startswith(SERVER_FOLDER) and path.is_file()
+    }
     scripts = "".join(f"{name} = {target}\n" for name, target in config["project"]["scripts"].items())
     files |= {
         f"{DIST_INFO}/METADATA": _write_metadata(config["project"], config["tool"]["zarathustra"]["client"]),
@@ -76,11 +80,17 @@ def build_wheel() -> bytes:
     return _compress({**files, f"{DIST_INFO}/RECORD": _write_record(files)})
 
 
-def _read_folder(folder: Path, target: str) -> Iterator[tuple[str, bytes]]:
-    for path in sorted(folder.rglob("*")):
-        name = f"{target}/{path.relative_to(folder).as_posix()}"
-        if path.suffix in SUFFIXES and "/." not in name and not name.startswith(SERVER_FOLDER) and path.is_file():
-            yield name, path.read_bytes()
+def _list_installed() -> Iterator[tuple[str, Path]]:
+    return ((path.relative_to(PACKAGE.parent).as_posix(), path) for path in PACKAGE.rglob("*"))
+
+
+def _list_checkout(root: Path) -> Iterator[tuple[str, Path]]:
+    """Yield the listed files with their names in a wheel. A checkout may also hold a user's keys and test sets."""
+    build = tomllib.loads((root / "hatch.toml").read_text(encoding="utf-8"))["build"]
+    moved = build["targets"]["wheel"]["sources"]
+    for name in (*build["only-include"], *(path.relative_to(root).as_posix() for path in root.glob(KERNELS))):
+        source = next((folder for folder in moved if name.startswith(f"{folder}/")), "")
+        yield moved.get(source, "") + name.removeprefix(source), root / name
 
 
 def _write_metadata(project: Mapping[str, Any], client: Mapping[str, list[str]]) -> bytes:

@@ -21,20 +21,25 @@ Every package is locked by hash. A second run does nothing unless a lock file or
 """
 
 import argparse
-import fcntl
 import hashlib
 import os
 import subprocess
 import sys
 import tarfile
 import time
-import venv
 import zipfile
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+
+# This comes first, because an old Python fails on the type hints below. Later ones lack wheels of some packages.
+if not (3, 11) <= sys.version_info[:2] <= (3, 14):
+    sys.exit(
+        f"prepare: this is Python {sys.version.split()[0]}, but 3.11 to 3.14 is needed. "
+        "Install one of those and name it, as in `make demo PYTHON=python3.13`."
+    )
 
 ROOT = Path(__file__).resolve().parents[1]
 CACHE = ROOT / ".cache"
@@ -46,7 +51,9 @@ SLITHER = CACHE / "slither"
 KUBERNETES = CACHE / "kubernetes"
 LOG = CACHE / "prepare.log"
 
-MIN_PYTHON = (3, 11)
+# Disk space in GB: for one run, and for the installation that each stamp records (docs/install.md).
+RUN_GB = 1
+INSTALL_GB = {STAMP: 3, CHECKS_STAMP: 7}
 # torch's build differs per platform: name another lock file to install, say, a CPU-only build.
 TORCH_LOCK = Path(os.environ.get("TORCH_LOCK", ROOT / "locks" / "torch.txt"))
 LOCKS = (
@@ -71,19 +78,30 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="tools/prepare.py", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--checks", action="store_true", help="also what only the checks need")
     for_checks = parser.parse_args().checks
-    if sys.version_info < MIN_PYTHON:
-        sys.exit(
-            f"prepare: Python {MIN_PYTHON[0]}.{MIN_PYTHON[1]} or newer is needed, this is {sys.version.split()[0]}"
-        )
+    stamps = [STAMP, CHECKS_STAMP] if for_checks else [STAMP]
+    check_machine(stamps)
     CACHE.mkdir(exist_ok=True)
     with exclusive_lock(CACHE / "prepare.lock"):
-        stamps = [STAMP, CHECKS_STAMP] if for_checks else [STAMP]
         if not all(stamp.exists() and stamp.read_text() == fingerprint() for stamp in stamps):
             LOG.write_text("")
             prepare(for_checks)
             for stamp in stamps:
                 stamp.write_text(fingerprint())
         sys.exit(subprocess.call([BIN / "python", ROOT / "tools" / "kernels.py"]))
+
+
+def check_machine(stamps: Sequence[Path]) -> None:
+    """Exit with a list of everything that this machine lacks."""
+    sys.path.insert(0, str(ROOT))  # nothing is installed yet
+    from tools.machine import NO_OPENMP, Needs, find_problems, has_openmp
+
+    creates_venv = not (BIN / "pip").exists()
+    disk_gb = RUN_GB + sum(INSTALL_GB[stamp] for stamp in stamps if creates_venv or not stamp.exists())
+    problems = list(find_problems(ROOT, Needs(disk_gb, creates_venv, runs_checks=CHECKS_STAMP in stamps)))
+    if problems:
+        sys.exit("prepare: nothing was downloaded, because" + "".join(f"\n  - {one}." for one in problems))
+    if not has_openmp():
+        print(f"prepare: {NO_OPENMP}. Only the demo can use scikit-learn's copy instead.", file=sys.stderr)
 
 
 def prepare(for_checks: bool) -> None:
@@ -110,6 +128,8 @@ def prepare(for_checks: bool) -> None:
 
 def install_uv() -> None:
     if not (BIN / "pip").exists():
+        import venv  # `check_machine` reports it if it is missing
+
         venv.create(VENV, with_pip=True, clear=True)  # a venv that was created another way may be incomplete
     run([BIN / "python", "-m", "pip", "install", "--quiet", "--require-hashes", "-r", ROOT / "locks" / "uv.txt"])
 
@@ -126,6 +146,7 @@ def install_libraries() -> None:
 
 
 def install_node_modules() -> None:
+    (ROOT / "contracts" / "tools" / "solc").chmod(0o755)  # some programs unpack a ZIP without its modes
     npm_install(ROOT / "contracts")
     npm_install(ROOT / "examples" / "by-abi", "--omit=peer")
     npm_install(ROOT / "services" / "portal" / "wallet")
@@ -200,6 +221,8 @@ def run(command: Sequence[str | Path]) -> None:
 @contextmanager
 def exclusive_lock(path: Path) -> Iterator[None]:
     """Hold a file lock, so that two demos that start together do not install at the same time."""
+    import fcntl  # Windows lacks it, and must get as far as `check_machine`
+
     with path.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield

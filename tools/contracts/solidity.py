@@ -90,7 +90,10 @@ def resolve_import(importer: str, target: str) -> str:
 
 def find_forge(contracts: Path = CONTRACTS) -> str:
     """Return the path of the forge binary itself, because npm's wrapper exits with 0 when a build fails."""
-    return str(next((contracts / PACKAGES / "@foundry-rs").glob("forge-*/bin/forge")))
+    forge = next((contracts / PACKAGES / "@foundry-rs").glob("forge-*/bin/forge"), None)
+    if forge is None:
+        sys.exit("forge is not installed: run `make prepare`, which needs Linux on x86-64")
+    return str(forge)
 
 
 def environment() -> dict[str, str]:

@@ -1,16 +1,31 @@
 """Tests that Markdown links, and the pages that any tracked file names, lead to existing files and headings."""
 
+import os
 import re
 import subprocess
 from collections import Counter
 from collections.abc import Iterator
+from fnmatch import fnmatch
 from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
+from pathspec import GitIgnoreSpec
 
 from tools.paths import ROOT
 
+FOLDERS = (
+    "benchmarks",
+    "contracts",
+    "deploy",
+    "devnet",
+    "docs",
+    "examples",
+    "services",
+    "tests",
+    "tools",
+    "zarathustra",
+)
 FENCED = re.compile(r"^ *(`{3,}).*?^ *\1$", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`]*`")
 HEADING = re.compile(r"^#{1,6} +(.+?) *$", re.MULTILINE)
@@ -18,12 +33,25 @@ TARGET = re.compile(r"""(?:\]\(|^\[[^\]\n]+\]: +|\b(?:href|src)=")([^\s)"]+)""",
 PAGE = re.compile(r"(?<![\w-])docs/[\w/.-]+\.md\b(?:#[\w-]+)?")
 
 
+def list_files() -> list[str]:
+    """Return the files that git tracks. In a ZIP download, return those of our folders that it would not ignore."""
+    if (ROOT / ".git").exists():
+        return subprocess.check_output(["git", "ls-files", "-z"], cwd=ROOT, encoding="utf-8").split("\0")  # noqa: S607
+    ignored = GitIgnoreSpec.from_lines((ROOT / ".gitignore").read_text().splitlines())
+    names = [path.name for path in ROOT.glob("*.md")]
+    for top in FOLDERS:
+        for folder, children, files in os.walk(ROOT / top):
+            parent = Path(folder).relative_to(ROOT)
+            children[:] = [child for child in children if not ignored.match_file(f"{parent}/{child}/")]
+            names += [f"{parent}/{file}" for file in files]
+    return names
+
+
 def read_tracked(pattern: str) -> Iterator[tuple[str, str]]:
-    """Yield the name and text of each matching file in git, except this one, whose examples are broken on purpose."""
-    command = ["git", "ls-files", "-z", pattern]
-    names = subprocess.check_output(command, cwd=ROOT, encoding="utf-8")  # noqa: S603
+    """Yield the name and text of each matching file, except this one, whose examples are broken on purpose."""
+    names = [name for name in list_files() if fnmatch(name, pattern)]
     assert names
-    for name in names.split("\0"):
+    for name in names:
         if (path := ROOT / name).is_file() and not path.samefile(__file__):
             yield name, path.read_text(encoding="utf-8", errors="replace")
 

@@ -19,6 +19,10 @@ from pathlib import Path
 from tools.paths import ROOT
 
 KILL_AFTER_S = 10.0  # a command that ignores SIGTERM for longer is killed
+# The summaries with which pytest and forge exit with 0 although no test has passed.
+NO_TEST_RAN = re.compile(
+    r"^[= ]*\d+ skipped\b.* in [\d.]+s|: 0 tests passed|^(Warning: )?No tests (found|match)", re.MULTILINE
+)
 
 
 @dataclass(frozen=True)
@@ -103,9 +107,12 @@ async def _run(check: Check, slots: _Cores, environment: Mapping[str, str], *, q
         output.seek(0)
         text = output.read().decode(errors="replace").rstrip()
     verdict = "passed" if status == 0 else "ran out of time" if status is None else f"failed with status {status}"
+    is_passed = status == 0
+    if is_passed and environment.get("CI") == "true" and NO_TEST_RAN.search(text):
+        is_passed, verdict = False, "failed, because CI requires that a test runs and all were skipped,"
     heading = f"{check.name}: {verdict} after {seconds:.1f} s"
-    print(heading if quiet and status == 0 else f"\n=== {heading}\n{text}", flush=True)
-    return Result(check, status == 0, seconds, count_skipped(text))
+    print(heading if quiet and is_passed else f"\n=== {heading}\n{text}", flush=True)
+    return Result(check, is_passed, seconds, count_skipped(text))
 
 
 def count_skipped(output: str) -> int:

@@ -17,7 +17,7 @@ concurrency:
 jobs:
   parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 30
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
@@ -27,28 +27,37 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      - uses: actions/cache@v4
+        with:
+          path: .cache/real-parts/geth
+          key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}
+      - name: Build geth once for all parts
+        run: python -m tools.real_parts DEVNET_GETH
       - run: make prepare
       - id: list
         name: List the parts of the nightly run
         run: |
           .venv/bin/python - >> "$GITHUB_OUTPUT" <<'END'
-          import json
+          import json, sys
           from tools.checks import build_nightly_checks
-          # The gate's check `k8s` runs here too, because only `make nightly` installs promtool for the alerts' tests.
-          print("names=" + json.dumps(["k8s", *(check.name for check in build_nightly_checks())]))
+          from tools.containers.suites import ISOLATED_SUITES
+          print(f"::warning::Not run, because hosted runners lack cgroup v1: {', '.join(ISOLATED_SUITES)}", file=sys.stderr)
+          print("names=" + json.dumps([one.name for one in build_nightly_checks() if one.name not in ISOLATED_SUITES]))
           END
 
   # Each part has its own job, because all of them together take longer than a job may.
   nightly:
     needs: parts
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     env:
       PART: ${{ matrix.part }}
+      PROMTOOL: /usr/bin/promtool # `.ci/run` installs it
+      NEEDS_ROOT: ${{ contains(fromJSON('["classroom", "kubernetes", "one-server", "rehearsal"]'), matrix.part) }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -62,13 +71,17 @@ jobs:
       - name: Start a local cluster for the chart's tests
         if: startsWith(matrix.part, 'chart')
         uses: helm/kind-action@v1
-      - run: sudo apt-get update
-      - run: make nightly ARGS="--only $PART"
-      - name: Run the tests that need root to create mounts and network namespaces
-        if: matrix.part == 'kubernetes' || matrix.part == 'rehearsal'
-        env:
-          TESTS: ${{ matrix.part == 'kubernetes' && 'tests/k8s' || 'tests/e2e/deploy' }}
+      - uses: actions/cache@v4
+        with:
+          path: .cache/real-parts/geth
+          key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}
+      - run: .ci/run --install-only
+      - if: env.NEEDS_ROOT != 'true'
+        run: make nightly ARGS="--only $PART"
+      - name: Run a part that needs root to create mounts and network namespaces
+        if: env.NEEDS_ROOT == 'true'
         run: |
+          make prepare
           eval "$(.venv/bin/python -m tools.real_parts)"
-          sudo --preserve-env=KUBERNETES_PROGRAMS,KUBERNETES_CONTROLLERS,WEB_PROGRAMS \
-            .venv/bin/python -m pytest -q -m slow "$TESTS"
+          chmod o+x "$HOME" # services read the checkout as other users
+          sudo --preserve-env env "PATH=$PATH" .venv/bin/python -m tools.checks --nightly --only "$PART"

@@ -42,7 +42,11 @@ jobs:
           if found is None or not found[1].strip():
               sys.exit(f"CHANGELOG.md has no section for {version}")
           pathlib.Path("notes.md").write_text(found[1], encoding="utf-8")
-      - run: .ci/run # builds geth with the runner's Go
+      - uses: actions/cache@v4
+        with:
+          path: .cache/real-parts/geth
+          key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}
+      - run: .ci/run # builds geth with the runner's Go, unless it is cached
       - name: Build the packages, and a chart that names the images of the next job
         id: build
         run: |

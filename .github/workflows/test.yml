@@ -25,7 +25,11 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - run: .ci/run # builds geth with the runner's Go
+      - uses: actions/cache@v4
+        with:
+          path: .cache/real-parts/geth
+          key: geth-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('devnet/parts/geth.py') }}
+      - run: .ci/run # builds geth with the runner's Go, unless it is cached
       - uses: actions/upload-artifact@v6
         if: always()
         with:

@@ -13,7 +13,7 @@ from typing import Final
 from tools.containers import docker, kubernetes
 from tools.containers.node import Node, boot_node, find_node, list_missing_requirements, succeeds
 from tools.containers.packages import PROGRAMS, fetch_packages, run
-from tools.containers.suites import SUITES
+from tools.containers.suites import ISOLATED_SUITES, SUITES
 from tools.selection import NIGHTLY
 
 # Local clusters, by the prefix of their context, and the command that copies an image from Docker into each.
@@ -66,11 +66,13 @@ def run_suite(suite: str, options: Sequence[str]) -> int:
     pytest = [sys.executable, "-m", "pytest", "-m", NIGHTLY, str(SUITES[suite]), *options]
     is_chart = suite.startswith("chart")
     is_kept = find_node() is not None
-    if not is_kept and (own := find_own_setup(needs_cluster=is_chart)):
+    is_isolated = suite in ISOLATED_SUITES
+    if not is_kept and not is_isolated and (own := find_own_setup(needs_cluster=is_chart)):
         return _call(pytest, own)
     if missing := list_missing_requirements():
         wanted = "local Docker and cluster" if is_chart else "local Docker"
-        return _call(pytest, {"CONTAINERS_MISSING": f"no {wanted}, and an isolated node needs {', '.join(missing)}"})
+        why = f"an isolated node needs {', '.join(missing)}"
+        return _call(pytest, {"CONTAINERS_MISSING": why if is_isolated else f"no {wanted}, and {why}"})
     try:
         return run_with_node(start_node(with_kubernetes=is_chart), pytest)
     finally:

@@ -8,3 +8,5 @@ SUITES: Final = {
     file.stem.removeprefix("test_").replace("_", "-"): file
     for file in sorted((ROOT / "tests" / "containers").rglob("test_*.py"))
 }
+# These add network addresses, so they never use the user's own Docker.
+ISOLATED_SUITES: Final = ("compose-one-server", "compose-rehearsal")

@@ -94,6 +94,24 @@ async def test_skipped_tests_are_counted_in_the_report(
     assert (f"{skipped} of chain tests" in capsys.readouterr().out) is (skipped > 0)
 
 
+@pytest.mark.parametrize(
+    ("summary", "has_run"),
+    [
+        ("2 skipped in 0.31s", False),
+        ("===== 1 skipped, 4 deselected, 1 warning in 61.02s (0:01:01) =====", False),
+        ("Ran 1 test suite in 2ms: 0 tests passed, 0 failed, 4 skipped (4 total tests)", False),
+        ("No tests found in project!", False),
+        ("1 passed, 12 skipped in 0.31s", True),
+        ("Ran 1 test suite in 2ms: 10 tests passed, 0 failed, 4 skipped (14 total tests)", True),
+    ],
+)
+async def test_check_that_ran_no_test_fails_only_in_ci(summary: str, has_run: bool) -> None:
+    checks = [Check("part", "nightly", ("echo", summary))]
+    (in_ci,) = await run_checks(checks, cores=1, environment={"CI": "true"})
+    (at_home,) = await run_checks(checks, cores=1, environment={})
+    assert (in_ci.is_passed, at_home.is_passed) == (has_run, True)
+
+
 async def test_check_past_its_deadline_is_killed_with_its_child_processes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

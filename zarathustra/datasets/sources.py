@@ -190,6 +190,8 @@ def parse_content(content: bytes, request: Request, path: Path) -> RawTable:
 def _translate_read_errors(source: Any) -> Iterator[None]:
     try:
         yield
+    except MemoryError as error:  # Arrow's is also an ArrowException, but the file is not damaged
+        raise refuse("there is not enough memory to read the table: use fewer rows or columns") from error
     except (*DAMAGE, UnicodeError) as error:
         details = {"path": source} if isinstance(source, Path | str) else {}
         raise refuse(f"cannot read the table: {str(error)[:200]}", **details) from error

@@ -30,6 +30,7 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.drafting.memory import explaining_memory_errors
 from zarathustra.drafting.options import BASELINES, METRIC_LIST, METRICS, Options
 from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.measures import Ceilings, format_number
@@ -233,6 +234,7 @@ class MetricType(click.Choice[str]):
 )
 @json_option
 @click.pass_context
+@explaining_memory_errors()
 def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bool, **options: Any) -> None:
     """Create a new project in FOLDER.
 

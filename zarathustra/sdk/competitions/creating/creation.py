@@ -15,6 +15,7 @@ from zarathustra.drafting.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.drafting.baselines.validation import require_useful_own_model, warn_about_useless_baseline
 from zarathustra.drafting.labels import Encoded, check_target_precision
 from zarathustra.drafting.leakage import warn_about_leakage
+from zarathustra.drafting.memory import explaining_memory_errors
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts
 from zarathustra.drafting.split_column import encode_split_table
@@ -64,6 +65,7 @@ SEEN_TEST_SET: Final = (
 )
 
 
+@explaining_memory_errors()
 def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     """Write a competition into a new folder, and its test set beside it. This is `project init --holdout`.
 

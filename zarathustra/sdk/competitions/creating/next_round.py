@@ -21,6 +21,7 @@ from zarathustra.datasets.sources import Kind
 from zarathustra.datasets.tokens import load_tokens
 from zarathustra.drafting.baselines.validation import PseudoValues, Validation
 from zarathustra.drafting.labels import Encoded, number_groups, select_complete_rows, to_encoded
+from zarathustra.drafting.memory import explaining_memory_errors
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows
 from zarathustra.drafting.splitting import find_keys, split_rows
@@ -107,6 +108,7 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
 
 
+@explaining_memory_errors()
 def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
     """Write a follow-up competition into a new folder, and its test set beside it. This is `project init --after`.
 

@@ -36,6 +36,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.settings import Secret, load_settings, setting
 from zarathustra.sdk.accounts.profiles import Profile, load_profile, read_password
+from zarathustra.sdk.accounts.sign_ins import find_class_profile, has_switched_profile
 from zarathustra.sdk.network.config import Network, NetworkFile, load_network, load_network_file
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.signing.ecdsa import compute_address
@@ -299,10 +300,21 @@ def _add_account_options(command: F, *, is_required: bool) -> F:
     def call_with_account(*arguments: Any, key_file: Path | None, password_file: Path | None, **options: Any) -> Any:
         stored = Profile() if password_file else load_context_profile(click.get_current_context())
         profile = stored.override(key_file=key_file, password_file=password_file)
-        account = key_file and Account(key_file, profile.password_file, profile.shared_password_file)
+        if (project_id := options.get("project_id")) is not None and not _has_key_option():
+            profile = find_class_profile(key_file, project_id) or profile
+        account = profile.key_file and Account(profile.key_file, profile.password_file, profile.shared_password_file)
         return command(*arguments, account=account, **options)
 
     return cast(F, key(password(call_with_account)))
+
+
+def is_account_explicit() -> bool:
+    """Return whether the user has named the current command's account, which a join link then does not sign out."""
+    return _has_key_option() or has_switched_profile(click.get_current_context().find_root().params.get("profile"))
+
+
+def _has_key_option() -> bool:
+    return click.get_current_context().get_parameter_source("key_file") is click.core.ParameterSource.COMMANDLINE
 
 
 def signing_options(command: F) -> F:
@@ -327,7 +339,11 @@ def _require_path_option(context: click.Context, parameter: click.Parameter, val
 
 
 def _build_missing_option_error(context: click.Context, parameter: click.Parameter) -> click.UsageError:
-    message = f"pass {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
-    if parameter.name == "network":
-        message += " with --network and the website's URL"
-    return click.MissingParameter(message, context, parameter)
+    alternative = f"Or pass {parameter.opts[0]}, or set {parameter.envvar}."
+    if parameter.name != "network":
+        return click.UsageError(f"You have no account yet. Run `zarathustra config init`. {alternative}", context)
+    return click.UsageError(
+        "No network is set up yet. In a class, run `zarathustra account join LINK`. Otherwise, run "
+        f"`zarathustra config init` with --network and the website's URL. {alternative}",
+        context,
+    )

@@ -16,6 +16,7 @@ from zarathustra.cli.context import (
     NEW_FILE,
     PASSWORD_FILE,
     Account,
+    Steps,
     ask_password,
     echo_command_result,
     echo_json,
@@ -25,6 +26,7 @@ from zarathustra.cli.context import (
     optional_account_options,
     signing_options,
 )
+from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.history_gaps import build_gap_warning
@@ -40,14 +42,15 @@ from zarathustra.sdk.accounts.backup import BACKUP_FILE, MAX_BACKUP_BYTES, load_
 from zarathustra.sdk.accounts.credits import fetch_credits
 from zarathustra.sdk.accounts.gasless import send_funds, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.competitions.entrant.joining import open_join_link
+from zarathustra.sdk.accounts.sign_ins import begin_sign_in, finish_sign_in
+from zarathustra.sdk.competitions.entrant.joining import describe_sign_in, open_join_link
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network, load_network_file
 from zarathustra.sdk.network.published import fetch_network_file
+from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.account_secret import parse_secret
 from zarathustra.signing.ecdsa import compute_address
-from zarathustra.signing.join_codes import parse_join_link
 
 token_option = click.option(
     "--token",
@@ -200,26 +203,34 @@ def restore(
 def join(context: click.Context, link: str | None, tickets: TicketFolder, as_json: bool) -> None:
     """Open the join LINK of a class: save its network and account as a profile, which becomes the active one.
 
+    This signs every other student out of this computer. Your other classes stay open if their links have your name.
+
     Without LINK, it is read from a prompt or from standard input, and stays out of your shell's history.
     """
-    website, code = parse_join_link(link or _read_secret())
+    website, code, name = begin_sign_in(link or _read_secret("Join link"))
     file = asyncio.run(fetch_network_file(website, is_private=context.meta[IS_PRIVATE]))
-    act(file.network, code.key, lambda client: open_join_link(client, tickets, code))
-    name = context.find_root().params.get("profile") or f"class-{code.project_id}-{code.address.hex()[:6]}"
-    save_profile(name, file, code.key)
-    rows = {
-        "joined": f"project {code.project_id}, with the profile {name}",
-        "get the data": f"zarathustra project pull {code.project_id}",
-        "then run": f"zarathustra submission submit {code.project_id} FILE",
-    }
-    echo_command_result(
-        {"project_id": code.project_id, "address": code.address, "profile": name}, rows, as_json=as_json
-    )
+
+    async def open_link(client: Client) -> list[Notice]:
+        await open_join_link(client, tickets, code)
+        return await describe_sign_in(client, code.project_id, name)
+
+    notices = act(file.network, code.key, open_link)
+    profile = context.find_root().params.get("profile") or f"class-{code.project_id}-{code.address.hex()[:6]}"
+    save_profile(profile, file, code.key)
+    finish_sign_in(file.network.deployment.chain_id, code, name)
+    steps = Steps(as_json=as_json)
+    steps.note(project_id=code.project_id, address=code.address, profile=profile)
+    steps.add("joined", f"project {code.project_id}, with the profile {profile}")
+    for notice in notices:
+        print_notice(steps, notice)
+    steps.add("get the data", f"zarathustra project pull {code.project_id}")
+    steps.add("then run", f"zarathustra submission submit {code.project_id} FILE")
+    steps.finish()
 
 
-def _read_secret() -> str:
+def _read_secret(prompt: str = "Secret") -> str:
     if sys.stdin.isatty():
-        return ask_password("Secret")
+        return ask_password(prompt)
     return sys.stdin.buffer.read(MAX_BACKUP_BYTES).decode(errors="replace")
 
 

@@ -4,12 +4,14 @@ from functools import partial
 
 import click
 
-from zarathustra.cli.context import ID, Account, Steps, echo_json, echo_table, signing_options
+from zarathustra.cli.context import ID, Account, Steps, echo_json, echo_table, is_account_explicit, signing_options
 from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Cid, ProjectId
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
+from zarathustra.sdk.competitions.entrant.joining import confirm_student
+from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
@@ -40,9 +42,13 @@ def choose(
     if entries and latest:
         raise click.UsageError("name entries or use --default, but not both")
     names, notify = entries if entries or latest else None, partial(print_notice, Steps(as_json=as_json))
-    counts = act(
-        network, account.unlock(), lambda client: choose_entries(client, tickets, ProjectId(project_id), names, notify)
-    )
+    is_explicit = is_account_explicit()
+
+    async def pick(client: Client) -> dict[Cid, bool]:
+        confirm_student(client, tickets, ProjectId(project_id), notify, is_explicit=is_explicit)
+        return await choose_entries(client, tickets, ProjectId(project_id), names, notify)
+
+    counts = act(network, account.unlock(), pick)
     if as_json:
         echo_json([{"parameters_cid": cid, "counts": value} for cid, value in counts.items()])
     elif counts:

@@ -18,6 +18,7 @@ from zarathustra.cli.context import (
     Steps,
     account_options,
     echo_json,
+    is_account_explicit,
     json_option,
     network_option,
     optional_account_options,
@@ -44,6 +45,7 @@ from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
+from zarathustra.sdk.competitions.entrant.joining import confirm_student
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
@@ -143,8 +145,10 @@ def submit(
     with _add_nothing_paid_note(steps):
         account = account or create_entrant(network, ProjectId(project_id), entry, steps)
         session = Session(network, account.unlock(), tickets, as_json)
+        notify, is_explicit = partial(print_notice, steps), bool(entry.join_code) or is_account_explicit()
 
         async def convert_and_submit(client: Client) -> None:
+            confirm_student(client, tickets, ProjectId(project_id), notify, is_explicit=is_explicit)
             await print_engine_warning(client.reader, ProjectId(project_id))
             model = await prepare_model(client.reader, project_id, parameters, steps)
             content, usage = model.content, model.usage
@@ -156,7 +160,7 @@ def submit(
                 steps.finish()
                 return
             entry.require_defaults(ProjectId(project_id))
-            tell, notify = partial(print_commit_progress, steps), partial(print_notice, steps)
+            tell = partial(print_commit_progress, steps)
             entered = await enter(client, tickets, ProjectId(project_id), content, tell, notify=notify)
             is_final = await follow_submission(client, entered, steps, wait, max_extensions)
             steps.finish()

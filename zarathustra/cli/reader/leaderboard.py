@@ -8,6 +8,7 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.sdk.accounts.sign_ins import find_class_profile
 from zarathustra.sdk.competitions.leaderboards import SHOWN_ROWS, fetch_leaderboards, verify_leaderboard
 from zarathustra.sdk.competitions.score_values import add_values
 from zarathustra.sdk.network.config import Network
@@ -38,7 +39,8 @@ def leaderboard(network: Network, project_id: int, limit: int, verify: bool, as_
         document = add_values({"public": boards.public, "final": boards.final, "teams": teams}, boards.measure)
         echo_json({"project_id": project_id, "metric": boards.measure.name, **document, "is_verified": verify})
         return
-    key_file = load_context_profile(click.get_current_context()).key_file
+    active = load_context_profile(click.get_current_context())
+    key_file = (find_class_profile(active.key_file, project) or active).key_file
     echo_plain(boards.describe(limit=limit, account=find_address(key_file) if key_file else None))
     if verify:
         click.echo("\nRecomputed from the signed predictions: every public score and place is right.")

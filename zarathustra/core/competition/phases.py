@@ -49,6 +49,7 @@ class Stage(StrEnum):
     OUTRANKED = "outranked"  # a better claim won, or there are too many better claims
     NO_GAIN = "no_gain"  # no model beats the baseline
     RANKED = "ranked"  # a competition without a prize needs nothing more from the entrant
+    ENDED = "ended"  # a class has no place for the entrant: its entry is private, or the host grades without a ranking
     FAILED = "failed"  # the claim was false, or its author missed the turn
     MISSED = "missed"  # the deadline or the claim period passed
     CALLED_OFF = "called_off"  # the competition ended without a winner
@@ -56,7 +57,7 @@ class Stage(StrEnum):
     @property
     def is_final(self) -> bool:
         losses = Stage.OUTRANKED, Stage.NO_GAIN, Stage.FAILED, Stage.MISSED, Stage.CALLED_OFF
-        return self in (Stage.WON, Stage.RANKED, *losses)
+        return self in (Stage.WON, Stage.RANKED, Stage.ENDED, *losses)
 
     @property
     def is_bond_at_risk(self) -> bool:

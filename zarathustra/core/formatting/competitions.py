@@ -17,6 +17,8 @@ OWNER_CAVEAT: Final = (
     "then be wasted, but their entries would stay private."
 )
 
+HOST_GRADES: Final = "After the deadline, the host can read your entry that counts, and grades it."
+
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
     {
         Phase.NONE: "not open yet",
@@ -93,6 +95,10 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "turn. `zarathustra project show {project}` has the details."
         ),
         Stage.RANKED: "`zarathustra project leaderboard {project}` has the ranking.",
+        Stage.ENDED: (
+            "Project {project} has ended without a final ranking. Its host grades the stored entries that count, so "
+            "ask the host for your grade."
+        ),
         Stage.MISSED: "The time to register or to claim in project {project} has passed. You paid only gas.",
         Stage.CALLED_OFF: "The competition of project {project} ended without a winner{why}. You keep your bond.",
     }
@@ -159,8 +165,8 @@ _CLASS_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     }
 )
 _HELD_IN_CLASS: Final = (
-    "Your entry is stored in project {project}, and is ranked after the deadline, {deadline}. You do not have to come "
-    "back, as long as the server that has it keeps running."
+    "Your entry is stored in project {project}, and is ranked after the deadline. You do not have to come back, as "
+    "long as the server that has it keeps running."
 )
 _WON_FOR_PAYEE: Final = (
     "You won project {project}. The prize is credited to {payee}, and a relayer sends it there. If it does not arrive, "
@@ -222,6 +228,25 @@ def explain_provisional_entry(project_id: ProjectId) -> str:
         "registration is not final yet, which takes about 15 minutes on Ethereum. If a reorg drops it, the relayer "
         "repeats it, unless it is down. To be sure, check with `zarathustra submission resume` before the deadline."
     )
+
+
+def explain_graded_entry(project_id: ProjectId, *, is_held: bool) -> str:
+    """Return the status of a registered entry in a class whose host grades the entries."""
+    if is_held:
+        return (
+            f"Your entry is stored in project {project_id}. {HOST_GRADES} You do not have to come back, as long as the "
+            "server keeps your entry."
+        )
+    return (
+        f"Your entry is registered in project {project_id}, but no relayer confirms that it has it, so the host may be "
+        "unable to grade it. Run `zarathustra submission resume` until it is stored, and keep your file."
+    )
+
+
+def explain_private_entry(project_id: ProjectId, competition: Competition) -> str:
+    """Return the status of a private entry in a competition without a prize."""
+    advice = "" if competition.phase.is_over else " To change that, submit the same file without --hide-scores."
+    return f"Your entry in project {project_id} is private, so it gets no place in the ranking and no grade.{advice}"
 
 
 def describe_last_tasks(project_id: ProjectId, index: SubmissionIndex, left: int) -> str:

@@ -18,16 +18,17 @@ from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.accounts.gasless import find_undelivered_prize, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
+from zarathustra.sdk.accounts.sign_ins import begin_sign_in, find_class_profile, finish_sign_in
 from zarathustra.sdk.api.connection import Connection, run_sync
 from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
-from zarathustra.sdk.competitions.entrant.joining import open_join_link
+from zarathustra.sdk.competitions.entrant.joining import describe_sign_in, open_join_link
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile, load_network_file
 from zarathustra.sdk.network.published import fetch_network_file
+from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.account_secret import format_secret
 from zarathustra.signing.ecdsa import compute_address
-from zarathustra.signing.join_codes import parse_join_link
 from zarathustra.signing.keystore import find_address
 
 if TYPE_CHECKING:
@@ -150,7 +151,10 @@ class Zarathustra(Connection):
         Raises:
             Invalid: `project_id` cannot be the number of a project.
         """
-        return ProjectHandle(self, ProjectId(parse_number(project_id, "a project", MAX_PROJECT)))
+        number = ProjectId(parse_number(project_id, "a project", MAX_PROJECT))
+        class_profile = None if self._door else find_class_profile(self._profile.key_file, number)
+        account = Zarathustra(self.settings, class_profile, self._tickets, self._ask) if class_profile else self
+        return ProjectHandle(account, number)
 
     def publish(
         self,
@@ -256,6 +260,9 @@ def connect(url: str, *, secret: str | PathLike[str] | None = None, private: boo
 def join(link: str, *, private: bool = False) -> ProjectHandle:
     """Open a class with your join link. The link is your account, so keep it out of a notebook that you share.
 
+    This logs the student's name if the link has one. The handle then submits only until somebody else's link is opened
+    on this computer.
+
     Args:
         link: The link that the host has sent you.
         private: Whether the class is on a private network, as in `connect`.
@@ -267,7 +274,11 @@ def join(link: str, *, private: bool = False) -> ProjectHandle:
     Example:
         print(zarathustra.join(getpass.getpass("Join link: ")).submit("predictions.csv"))
     """
-    website, code = parse_join_link(link)
+    website, code, name = begin_sign_in(link)
     account = connect(website, secret=format_secret(code.key), private=private)
     account.act(lambda client, tickets: open_join_link(client, tickets, code))
+    finish_sign_in(account.settings.deployment.chain_id, code, name)
+    account._is_named_link = bool(name)
+    for notice in account.act(lambda client, _tickets: describe_sign_in(client, code.project_id, name)):
+        log_notice(notice)
     return account.project(code.project_id)

@@ -10,6 +10,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, read_password
+from zarathustra.sdk.accounts.sign_ins import has_switched_profile
 from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.network.config import Network, NetworkFile
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
@@ -47,11 +48,20 @@ class Connection:
         self._key: EcdsaSecretKey | None = None
         self._profile_name: str | None = None
         self._network_file: NetworkFile | None = None
+        self._is_named_link = False
 
     @property
     def has_key(self) -> bool:
         """Whether there is an account. If not, `submit` creates one in a competition that can be entered for free."""
         return self._door is not None or self._key is not None or self._profile.key_file is not None
+
+    @property
+    def is_account_explicit(self) -> bool:
+        """Whether the caller has named this account, so that another student's join link does not sign it out."""
+        if self._is_named_link:
+            return False
+        is_from_profile = self._door is None and self._profile.key_file is not None
+        return not is_from_profile or has_switched_profile(self._profile_name)
 
     def create_key(self) -> None:
         """Generate a key, and save it in the profile."""

@@ -53,6 +53,7 @@ class Leaderboards:
         rule: The score that wins and what it earns, in words.
         teams: The members' names of each entrant that has signed a list of them.
         is_invited: Whether entrants are invited. Tables then show their accounts, because they choose their own names.
+        host_grades: Whether this is a class whose host grades the entries, and need not release the test set.
     """
 
     measure: Measure = field(repr=False)
@@ -61,6 +62,7 @@ class Leaderboards:
     rule: str = ""
     teams: Mapping[Address, tuple[str, ...]] = field(default_factory=dict, compare=False)
     is_invited: bool = False
+    host_grades: bool = False
 
     def __repr__(self) -> str:
         return self.describe()
@@ -72,7 +74,9 @@ class Leaderboards:
             parts.append(self._describe_public(self.public, limit, account))
         elif self.final is None:
             parts.append("This competition has no public leaderboard.")
-        if self.final is None:
+        if self.final is None and self.host_grades:
+            parts.append("The host grades this class, which has a final ranking only if its test set is released.")
+        elif self.final is None:
             parts.append("The final ranking appears once the test set is released.")
         return "\n\n".join(filter(None, [*parts, self._describe_teams(limit, account), fill(self.rule, WIDTH)]))
 
@@ -185,7 +189,9 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
     terms = await fetch_prize_terms(reader, project_id)
     convert = partial(to_value, terms.measure)
     # One relayer may have missed a revocation that another has.
-    revoked = await fetch_revoked_accounts(reader, project_id) if competition.slots and relayers[1:] else set()
+    revoked = (
+        await fetch_revoked_accounts(reader, project_id) if competition.is_by_invitation and relayers[1:] else set()
+    )
     if board is not None:
         kept = rank_board(row for row in board.rows if row.account not in revoked) if revoked else board.rows
         board = replace(board, rows=tuple(PublicRow(**vars(row), value=convert(row.score)) for row in kept))
@@ -198,7 +204,8 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
     teams = await _fetch_teams(relayers, {row.account for one in (board, ranking) if one for row in one.rows})
     rule = "" if competition.phase.is_over else terms.describe()
-    return Leaderboards(terms.measure, board, ranking, rule, teams, is_invited=competition.slots > 0)
+    host_grades = bool(terms.metadata and terms.metadata.host_grades) and not terms.project.max_reward
+    return Leaderboards(terms.measure, board, ranking, rule, teams, competition.is_by_invitation, host_grades)
 
 
 async def require_competition(reader: Reader, project_id: ProjectId) -> Competition:

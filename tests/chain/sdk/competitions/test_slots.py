@@ -1,5 +1,6 @@
 """Tests that an outage or a second machine does not cost an invited account its best entry."""
 
+import asyncio
 import json
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -14,7 +15,9 @@ from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS, prepare_co
 from tests.kit.chain.market import ACCOUNTS, OWNER
 from tests.kit.entrants import Entrants
 from tests.kit.relayed_world import PAY_TO, WALLET
-from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, add_release_key, run_relayer
+from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, add_release_key, release_with_real_check, run_relayer
+from tests.kit.waiting import within
+from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
@@ -134,3 +137,46 @@ async def test_private_entry_replaces_a_students_stored_one_only_on_request(mach
     assert "not stored" not in repr(await fetch_list())
     assert await gets_slot(machine, BEST, is_private=True, is_free=False)
     assert "registered, not stored" in repr(await fetch_list())
+    assert "no grade" in (await machine.resume(0)).status
+    await release_with_real_check(machine.contest)
+    position = await machine.resume(0)
+    assert (position.stage, "no grade" in position.status) == (Stage.ENDED, True)
+
+
+async def test_worse_entry_does_not_displace_a_better_one_whose_choice_is_queued(machine, tmp_path, monkeypatch):
+    async def choose(account, project_id, choice, admission):
+        signed.append(choice.commitments)
+        await original(account, project_id, choice, admission)
+        accepted.set()
+
+    original, signed, accepted = RelayedAccount.choose, [], asyncio.Event()
+    monkeypatch.setattr(RelayedAccount, "choose", choose)
+    for name, model in (("laptop", BEST), ("desktop", BAD)):  # each is switched off before the relayer sends anything
+        place = machine.open(0), replace(machine.contest, folder=tmp_path / name).tickets(0), 1
+        options = registration.EntryOptions(**PAY_TO)
+        task = asyncio.create_task(registration.enter_competition(*place, model, options, machine.notices.append))
+        await within(accepted.wait())
+        accepted.clear()
+        task.cancel()
+        await asyncio.wait([task])
+    await machine.registering[0].work()
+    counting = (await machine.contest.reader.holdout.fetch_choice(1, machine.open(0).address)).commitments
+    assert signed == [counting, counting]
+
+
+@pytest.mark.parametrize("machine", [(INVITED, PAY_TO), (CLASS, {})], indirect=True)
+async def test_second_persons_join_code_is_refused_before_anything_changes(machine):
+    host = replace(machine.contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER]))
+    own, second, third = (one.code for one in await invite(host, 1, 3))
+    fetch_status = partial(machine.registering[0].client.fetch_status, 1, machine.open(0).address)
+    before = await fetch_status()
+    with pytest.raises(Invalid, match="already has another join code"):
+        await machine.enter(0, BEST, join_code=second, pay_to=b"\x55" * 20)
+    assert await fetch_status() == before
+    assert await gets_slot(machine, BEST, join_code=own)
+    assert (await fetch_status()).payee == before.payee
+
+    with patch.object(RelayedAccount, "choose", side_effect=OUTAGE), pytest.raises(Retry):
+        await machine.enter(1, GOOD, join_code=second, is_free=True)
+    with pytest.raises(Invalid, match="already has another join code"):
+        await machine.enter(1, BEST, join_code=third)

@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 from zarathustra.core.competition import Choice
 from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, Candidate, select_counting
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.types import Micro
 from zarathustra.relaying.messages import Digests, choose_sequence, require_signer
 from zarathustra.sdk.competitions.entrant.preferences import Preferences
@@ -49,6 +49,18 @@ def list_scores(
     reported = sorted((one.commitment, one.public_score) for one in entries if one.public_score is not None)
     own = map(preferences.get_candidate, tickets)
     return dict(reported) | {one.commitment: one.public_score for one in own if one.public_score is not None}
+
+
+def list_held_by_all(views: Iterable[RelayerView], errors: Sequence[ZarathustraError]) -> dict[bytes, int]:
+    """Return the entries that all of the account's relayers have, with their sequence numbers.
+
+    One relayer alone could invent an entry with a high score, so there are none if another did not respond.
+    """
+    holders = [view for view in views if view.keeps_counting_entries]
+    if errors or not holders:
+        return {}
+    agreed = set.intersection(*(view.held for view in holders))
+    return {one.commitment: one.sequence for view in holders for one in view.status.entries if one.commitment in agreed}
 
 
 def list_kept(view: RelayerView, preferences: Preferences, tickets: Sequence[Ticket], picks: Picks) -> list[Ticket]:

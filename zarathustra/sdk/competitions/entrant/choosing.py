@@ -10,7 +10,7 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.history import EntryStatus
 from zarathustra.relaying.messages import choose_sequence
-from zarathustra.sdk.competitions.entrant.candidates import Picks, find_picks
+from zarathustra.sdk.competitions.entrant.candidates import Picks, find_picks, list_held_by_all
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
@@ -131,11 +131,7 @@ class _Picker:
         """Return the commitments of this machine's entries, and of those that all of the account's relayers have."""
         preferences = self._file.load()
         sequences = {one.commitment: preferences.get_candidate(one).sequence for one in self.tickets}
-        holders = [view for view in views if view.keeps_counting_entries]
-        if holders and not errors:  # one relayer alone could invent an entry with a high score
-            held_by_all = set.intersection(*(view.held for view in holders))
-            reported = [entry for view in holders for entry in view.status.entries]
-            sequences |= {entry.commitment: entry.sequence for entry in reported if entry.commitment in held_by_all}
+        sequences |= list_held_by_all(views, errors)
         return sorted(sequences, key=lambda commitment: sequences[commitment])
 
     async def _find(self, name: str) -> bytes:

@@ -28,6 +28,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.legacy.competitions.claimant import Version1Claimant
 from zarathustra.sdk.competitions.entrant.claimant import Claimant, ClaimStep
+from zarathustra.sdk.competitions.entrant.class_rules import fetch_class_position
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.entrant_warnings import (
     BEFORE_CLAIMS_CLOSE,
@@ -251,13 +252,14 @@ class Entrant:
 
     async def _find_class_position(self, entries: Entries) -> Position:
         """Return the position in a competition without a prize. CLAIMABLE means that relayers can rank a model now."""
-        position, competition = entries.position, entries.competition
-        public = [one for one in entries.registered if not self._relay.preferences.is_private(one)]
-        if position.stage is not Stage.RANKED or competition.phase is not Phase.CLAIMS:
+        competition, preferences = entries.competition, self._relay.preferences
+        position = await fetch_class_position(self._client.reader, entries, preferences)
+        public = [one for one in entries.registered if not preferences.is_private(one)]
+        if position.stage not in (Stage.RANKED, Stage.ENDED) or competition.phase is not Phase.CLAIMS:
             return position
         if (best := await self._models.find_best(competition, public or entries.registered)) is None:
             return position
-        return replace(position, stage=Stage.CLAIMABLE if public else Stage.RANKED, ticket=best[0], scores=best[1])
+        return replace(position, stage=Stage.CLAIMABLE if public else position.stage, ticket=best[0], scores=best[1])
 
     async def _explain_missing_claim(self, entries: Entries) -> Position:
         """Return the final position of an entrant that had the test set while claims were open, but made no claim."""

@@ -22,6 +22,7 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.sdk.competitions.entrant.candidates import Picks, find_latest_sequence, find_picks, list_kept
+from zarathustra.sdk.competitions.entrant.class_rules import fetch_class_position
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels
 from zarathustra.sdk.competitions.entrant.payee import needs_withdrawal, send_payee
@@ -248,7 +249,8 @@ async def fetch_relayed_position(reader: Reader, folder: TicketFolder, tickets: 
     """Read an account's position from the chain and the relayers, without sending anything."""
     project_id, account = tickets[0].project_id, tickets[0].contributor
     entries = (await fetch_entries(reader, project_id, account, tickets)).without_replaced()
-    preferences, position = PreferencesFile(reader, account, folder, project_id).load(), entries.position
+    preferences = PreferencesFile(reader, account, folder, project_id).load()
+    position = entries.position if entries.has_prize else await fetch_class_position(reader, entries, preferences)
     if position.stage is not Stage.REGISTERED or not preferences.has_left:
         return position if position.claim else replace(position, is_free=preferences.is_free)
     views, _errors = await fetch_views(reader, project_id, account)
@@ -265,6 +267,8 @@ async def confirm_left(
 
 async def _is_provisional(reader: Reader, entries: Entries) -> bool:
     """Return whether a reorg can still drop the latest registration, too late to count on a relayer to repeat it."""
+    if reader.network.is_private:  # its chain has one node, and no reorgs
+        return False
     registered_at = max(entries.registered_at.values(), default=0)
     if entries.competition.deadline - registered_at > MAX_OUTAGE_SECONDS + FINALITY_SECONDS:
         return False

@@ -15,7 +15,12 @@ from zarathustra.core.competition.entrant import (
 )
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import Token
-from zarathustra.core.formatting.competitions import explain_provisional_entry, explain_stage
+from zarathustra.core.formatting.competitions import (
+    explain_graded_entry,
+    explain_private_entry,
+    explain_provisional_entry,
+    explain_stage,
+)
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Code
 from zarathustra.core.project import SubmissionStatus
@@ -56,6 +61,8 @@ class Position:
         measure: The metric, which converts the scores to its own unit.
         currency: The token of `reward`, which formats it.
         counts: False if this call submitted a model that does not count. `stage` is then that of your other entries.
+        host_grades: Whether this is a class whose host can read and grade your entry after the deadline.
+        is_private: Whether this is a class in which all your entries that count are private, and so get no grade.
     """
 
     project_id: ProjectId
@@ -77,6 +84,8 @@ class Position:
     measure: Measure = field(default=UNKNOWN_MEASURE, compare=False)
     currency: Token | None = field(default=None, compare=False)
     counts: bool = True
+    host_grades: bool = False
+    is_private: bool = False
 
     def __repr__(self) -> str:
         rows, show = {"project": str(self.project_id)}, self.measure.format_score
@@ -100,8 +109,12 @@ class Position:
     @property
     def status(self) -> str:
         """Your stage in words, with what you have to do next and by when."""
+        if self.is_private and self.stage in (Stage.REGISTERED, Stage.ENDED):
+            return explain_private_entry(self.project_id, self.competition)
         if self.is_provisional:
             return explain_provisional_entry(self.project_id)
+        if self.host_grades and self.stage is Stage.REGISTERED:
+            return explain_graded_entry(self.project_id, is_held=self.is_held)
         flags = {"is_free": self.is_free, "is_held": self.is_held, "has_prize": self.has_prize}
         return explain_stage(self.stage, self.competition, self.project_id, token=self.token, payee=self.payee, **flags)
 

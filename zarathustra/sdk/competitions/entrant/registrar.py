@@ -17,7 +17,12 @@ from zarathustra.relaying.client import RelayedAccount, RelayerClient
 from zarathustra.relaying.codes import Refusal
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS
-from zarathustra.sdk.competitions.entrant.candidates import find_latest_sequence, find_picks, list_scores
+from zarathustra.sdk.competitions.entrant.candidates import (
+    find_latest_sequence,
+    find_picks,
+    list_held_by_all,
+    list_scores,
+)
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.joining import fetch_admission, show_join_code
 from zarathustra.sdk.competitions.entrant.leaving import PICKED_OTHERS, Leaver, build_uncounted_warning
@@ -28,12 +33,13 @@ from zarathustra.sdk.competitions.entrant.public_scores import PublicScores
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.network.relayers import choose_error, list_relayers, list_relayers_of, sign_in
 from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 FAILOVER_SECONDS: Final = 90.0  # for a registration to be mined, before the next relayer is asked too
 CHOICE_ATTEMPTS: Final = 4
+QUEUE_SECONDS: Final = 30.0  # to wait for another machine's choice; short, because a relayer can pretend to have one
 NOT_STORED: Final = (
     "This entry does not count, and your earlier ones still do. Run this again. To register it although no relayer has "
     "it, use --pay without --pay-to."
@@ -96,8 +102,13 @@ class Registrar:
         if preferences.is_free or ticket.parameters_cid in preferences.encrypted:
             await get_commitments(self._reader, self._project_id).register_copies(ticket, self._register, self._notify)
 
-    async def choose(self, commitments: tuple[bytes, ...], views: Sequence[RelayerView] = ()) -> None:
-        """Replace the set of entries that count in a competition by invitation."""
+    async def choose(
+        self, commitments: tuple[bytes, ...], views: Sequence[RelayerView] = (), *, insists: bool = True
+    ) -> None:
+        """Replace the set of entries that count in a competition by invitation.
+
+        Unless it `insists`, it asks no further relayer once one has refused the choice because it knows a later one.
+        """
         client, project_id, saved = self._client, self._project_id, self._file.load()
         fetch_choice = partial(self._reader.holdout.fetch_choice, project_id, client.address)
         queued = find_latest_sequence(view.status.choice_sequence for view in views)
@@ -115,7 +126,7 @@ class Registrar:
 
         relayers = await self._list_relayers()
         try:
-            self._remember(url := await self._send_for_free(relayers, request, is_chosen))
+            self._remember(url := await self._send_for_free(relayers, request, is_chosen, insists=insists))
         except ZarathustraError as error:
             if error.reason is not Reason.WRONG_PHASE:
                 error.add_note(SIGNED_CHOICE)
@@ -184,11 +195,12 @@ class Registrar:
         start = await self._reader.tasks.fetch_block_number()
         current = await self._reader.holdout.fetch_choice(*place)
         before, (views, errors) = current.commitments, await self._refresh(views)
-        after = self.select((*before, own), views, slots)
+        queued = await self._find_queued(ticket, current, views, errors)
+        after = self.select((*queued, *before, own), views, slots)
         # A choice from an interrupted command must not arrive later, and undo what this one reports.
         may_be_queued = errors or any(view.status.choice_sequence > current.sequence for view in views)
         if set(after) != set(before) or may_be_queued:
-            after = await self._choose_with_teammates(ticket, before, views, slots, start)
+            after = await self._choose_with_teammates(ticket, before, queued, views, slots, start)
         if own not in after:
             if (why := await self._explain_no_slot(ticket, set(before), set(after), views)) is None:
                 await self._take_slot(ticket, slots)
@@ -201,6 +213,32 @@ class Registrar:
         for one in set(before) - set(after):
             text = f"{cids.get(one, 'an entry from another machine')}, which no longer counts"
             self._notify(Notice("replaces", text, {"replaced": [cids[one]] if one in cids else []}))
+
+    async def _find_queued(
+        self, ticket: Ticket, current: Choice, views: Sequence[RelayerView], errors: Sequence[ZarathustraError]
+    ) -> Sequence[bytes]:
+        """Return the entries that another machine's queued choice may name, which a new choice must not displace.
+
+        Relayers do not report that choice itself. If they disagree on the stored entries, this waits for the chain.
+        """
+        is_queued = any(view.status.choice_sequence > current.sequence for view in views)
+        others = self._list_scores(views).keys() - {*current.commitments, ticket.commitment}
+        if not (is_queued and others and self._file.load().counts_best):
+            return ()
+        agreed = list_held_by_all(views, errors)
+        if ticket in self.stored and all(view.held <= agreed.keys() for view in views):
+            return sorted(others & agreed.keys(), key=lambda commitment: agreed[commitment])
+        return (await self._wait_for_queue(views)).commitments
+
+    async def _wait_for_queue(self, views: Sequence[RelayerView]) -> Choice:
+        """Return the chain's choice once it is the latest that the relayers know, or after `QUEUE_SECONDS`."""
+        fetch_choice = partial(self._reader.holdout.fetch_choice, self._project_id, self._client.address)
+        latest = find_latest_sequence(view.status.choice_sequence for view in views)
+        for _ in range(int(QUEUE_SECONDS / POLL_SECONDS)):
+            if (current := await fetch_choice()).sequence >= latest:
+                return current
+            await asyncio.sleep(POLL_SECONDS)
+        return await fetch_choice()
 
     async def _explain_no_slot(
         self, ticket: Ticket, before: set[bytes], after: set[bytes], views: Sequence[RelayerView]
@@ -240,7 +278,13 @@ class Registrar:
             raise Invalid(Reason.BAD_ARGUMENT, NEEDS_WALLET if has_prize else NEEDS_RETURN)
 
     async def _choose_with_teammates(
-        self, ticket: Ticket, before: Sequence[bytes], views: Sequence[RelayerView], slots: int, start: BlockNumber
+        self,
+        ticket: Ticket,
+        before: Sequence[bytes],
+        queued: Sequence[bytes],
+        views: Sequence[RelayerView],
+        slots: int,
+        start: BlockNumber,
     ) -> tuple[bytes, ...]:
         """Sign a choice that considers a new entry, and return the entries that count.
 
@@ -248,21 +292,23 @@ class Registrar:
         merges the registrations since block `start`. They agree on the result, because the chain orders those.
         """
         own, current = ticket.commitment, tuple(before)
-        wanted = self.select((*before, own), views, slots)
-        for attempts_left in reversed(range(CHOICE_ATTEMPTS)):
+        wanted = self.select((*queued, *before, own), views, slots)
+        for attempt in range(1, CHOICE_ATTEMPTS + 1):
             await self._require_replaceable(ticket, set(current), set(wanted), views)
             try:
-                await self.choose(wanted, views)
+                await self.choose(wanted, views, insists=attempt > 1)  # one relayer must not block the account
             except Invalid as error:
-                if not attempts_left or not _is_superseded(error):
+                if attempt == CHOICE_ATTEMPTS or not _is_superseded(error):
                     raise
                 await asyncio.sleep(POLL_SECONDS)
+                views, _errors = await self._refresh(views)
+                await self._wait_for_queue(views)
             current = (await self._reader.holdout.fetch_choice(self._project_id, self._client.address)).commitments
             logged = await self._find_registrations(start)
             latest = (*logged, *(one for one in (*current, own) if one not in (*before, *logged)))
             if set(latest) - {*before, own}:
                 views, _errors = await self._refresh(views)
-            if set(wanted := self.select((*before, *latest), views, slots)) == set(current):
+            if set(wanted := self.select((*queued, *before, *latest), views, slots)) == set(current):
                 return current
         raise Retry(Reason.UNAVAILABLE, "another machine keeps changing this account's entries: submit again")
 
@@ -292,21 +338,26 @@ class Registrar:
                 raise
         return ""
 
-    async def _send_for_free(self, relayers: list[RelayerClient], request: Request, is_done: Condition) -> str:
+    async def _send_for_free(
+        self, relayers: list[RelayerClient], request: Request, is_done: Condition, *, insists: bool = True
+    ) -> str:
         """Ask each relayer in turn until the chain shows the result, and return the last one's URL."""
-
-        async def send(relayer: RelayerClient) -> str:
-            await request(await sign_in(self._client, relayer))
-            await self._confirm(relayer, is_done, is_last=relayer is relayers[-1])
-            return relayer.url
-
-        try:
-            return await try_relayers(relayers, send)
-        except ZarathustraError as error:
-            if error.reason is not Reason.WRONG_PHASE:
-                address = format_address(self._client.address)
-                error.add_note(f"To enter without a relayer, send a little ETH to {address}, and add --pay.")
-            raise
+        errors: list[ZarathustraError] = []
+        for relayer in relayers:
+            try:
+                await request(await sign_in(self._client, relayer))
+                await self._confirm(relayer, is_done, is_last=relayer is relayers[-1])
+            except ZarathustraError as error:
+                if Refusal.LATER_CHOICE.matches(error) and not insists:
+                    raise
+                errors.append(error)
+            else:
+                return relayer.url
+        failure = choose_error(errors)
+        if failure.reason is not Reason.WRONG_PHASE:
+            address = format_address(self._client.address)
+            failure.add_note(f"To enter without a relayer, send a little ETH to {address}, and add --pay.")
+        raise failure
 
     async def _confirm(self, relayer: RelayerClient, is_done: Condition, *, is_last: bool) -> None:
         for _ in range(int((CONFIRMATION_SECONDS if is_last else FAILOVER_SECONDS) / POLL_SECONDS)):

@@ -19,8 +19,9 @@ from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.relaying.responses import Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
+from zarathustra.sdk.competitions.entrant.class_rules import require_private_entries
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
-from zarathustra.sdk.competitions.entrant.joining import OPEN_LINK, fetch_admission
+from zarathustra.sdk.competitions.entrant.joining import OPEN_LINK, validate_join_code
 from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_release_key
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_intact
 from zarathustra.sdk.competitions.entrant.notes import send_note
@@ -194,8 +195,11 @@ class _EntrySteps:
         if wants_relayer and not get_ruleset(self._competition).allows_relayers:
             why = "this competition has the rules of 0.3.0, which relayers do not serve"
             raise Invalid(Reason.EARLIER_CONTRACTS, why)
+        if options.is_private:
+            await require_private_entries(self._reader, self._project_id)
         if self._competition.is_by_invitation:
-            await fetch_admission(self._client, self._project_id, options.join_code or self._file.load().join_code)
+            saved = self._file.load().join_code
+            await validate_join_code(self._client, self._project_id, options.join_code, saved=saved)
         elif options.join_code:
             raise Invalid(Reason.BAD_ARGUMENT, f"project {self._project_id} is open to everybody, so leave out --join")
 

@@ -159,7 +159,7 @@ def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tupl
     adapted = [adapt(one, shape, project.wanted, labels, has_names=has_names, choose=choose) for one, shape in pairs]
     content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})
     verify(*_read_model_within_limits(architecture, content), original, adapted, real)
-    notes += original.columns.list_warnings() if original.columns else ()
+    notes += original.columns.list_warnings(has_fitted_table=project.fitted_on is not None) if original.columns else ()
     if project.wanted == "raw" and adapted[0].has_classes:
         adapted = [one.restore_probabilities() for one in adapted]
         content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})

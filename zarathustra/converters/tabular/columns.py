@@ -20,9 +20,12 @@ from zarathustra.formats.preprocessing import RawColumn, join_dates, locate_date
 MIN_GAP_SHARE: Final = 0.01  # a model that was fitted on some of the rows may not have met rarer gaps
 BATCH_ROWS: Final = 16_384
 USE_A_PIPELINE: Final = "put that step into a scikit-learn Pipeline, for example as a FunctionTransformer"
-CHECK_EDITS: Final = (
-    f"If you edited a column before `fit`, {USE_A_PIPELINE}. To check, pass the table of `fit` as `fitted_on`"
-)
+
+
+def advise_on_edits(*, has_fitted_table: bool) -> str:
+    """Return the advice that follows a sign of edited columns."""
+    advice = f"If you edited a column before `fit`, {USE_A_PIPELINE}"
+    return advice if has_fitted_table else f"{advice}. To check, pass the table of `fit` as `fitted_on`"
 
 
 class Columns:
@@ -239,14 +242,15 @@ class Columns:
         is_common = np.isnan(self.rows[:, index]).sum() > MIN_GAP_SHARE * len(self.rows)
         return self.clues.saw_gaps.get(index) is False and bool(is_common)
 
-    def list_warnings(self) -> list[str]:
+    def list_warnings(self, *, has_fitted_table: bool = False) -> list[str]:
         """Return the guesses and suspicions that the user should hear of."""
         numeric = [index for index, column in enumerate(self.described) if not column.categories]
         filled = [self.described[index].label for index in numeric if self._has_unseen_gaps(index)]
         why = f"the project has missing values in {format_first_values(filled)}, but the model was fitted without any"
         found = [f"{why}. If you filled them before `fit`, {USE_A_PIPELINE}"] if filled else []
         if idle := [self.described[at].label for at in numeric if self.clues.has_idle_splits(at, self.rows[:, at])]:
-            found.append(f"the trees split {format_first_values(idle)} outside the project's values. {CHECK_EDITS}")
+            advice = advise_on_edits(has_fitted_table=has_fitted_table)
+            found.append(f"the trees split {format_first_values(idle)} outside the project's values. {advice}")
         return list(dict.fromkeys([*self.warnings, *found]))
 
     def build_table(self, rows: Array, read: Reading) -> Any:

@@ -12,7 +12,7 @@ import numpy as np
 
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
-from zarathustra.converters.tabular.columns import CHECK_EDITS, format_first_values
+from zarathustra.converters.tabular.columns import format_first_values
 from zarathustra.formats.preprocessing import RawColumn
 
 MIN_ROWS, MAX_ROWS = 100, 2_048
@@ -65,7 +65,7 @@ def describe_suspicion(probe: Probe, columns: Sequence[RawColumn], *, work: int)
         and (_is_harmful(probe, index, bins[index], errors, least) or _is_repairable(probe, index, columns, errors))
     ]
     if names:
-        return f"the model's training errors suggest that it misreads {format_first_values(names)}. {CHECK_EDITS}"
+        return f"the model's training errors suggest that it misreads {format_first_values(names)}"
     share = np.mean(errors * errors.mean() > 0)
     if (
         not probe.has_classes
@@ -73,7 +73,7 @@ def describe_suspicion(probe: Probe, columns: Sequence[RawColumn], *, work: int)
         and abs(errors.mean()) > max(errors.std(), probe.targets.std() / 5) / 2
     ):
         side = "high" if errors.mean() > 0 else "low"
-        return f"the model's predictions are too {side} on {share:.0%} of the training rows. {CHECK_EDITS}"
+        return f"the model's predictions are too {side} on {share:.0%} of the training rows"
     return ""
 
 

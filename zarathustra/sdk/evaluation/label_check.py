@@ -17,7 +17,7 @@ from zarathustra.converters.conversion import OVERRIDE
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.outputs import MIN_PROBABILITY, compute_probabilities
 from zarathustra.converters.tabular.codes import PANDAS_MISSING
-from zarathustra.converters.tabular.columns import USE_A_PIPELINE
+from zarathustra.converters.tabular.columns import USE_A_PIPELINE, advise_on_edits
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
@@ -42,6 +42,11 @@ UNDO: Final = "Fit it inside a TransformedTargetRegressor, which turns its predi
 USELESS: Final = (
     "the model is no better than a constant, even on the training rows. If you changed columns before `fit`, "
     f"{USE_A_PIPELINE}. A changed target needs a TransformedTargetRegressor"
+)
+CERTAIN: Final = 0.9999  # a converted probability of 1 is slightly less
+HARD_LABELS: Final = (
+    "the model predicts only probabilities of 0 and 1, like class labels, which score much worse under this metric. "
+    "Use a model with graded probabilities, such as a tree with a `max_depth`"
 )
 INVERSES: Final[Mapping[str, Callable[[Array], Array]]] = {
     "log1p": np.expm1,
@@ -129,11 +134,11 @@ def prepare_project(artefacts: Artefacts) -> tuple[OpenArchitecture, Evaluator]:
     return architecture, artefacts.spec.load_evaluator(artefacts.data, rounds)
 
 
-def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
+def check_labels(artefacts: Artefacts, model: bytes, *, has_fitted_table: bool = False) -> LabelCheck | None:
     """Score a converted model on a project's training rows, beside `artefacts.parameters` if that is not empty.
 
     Returns None unless the project has an open architecture with one output, and rows on which its metric is defined.
-    Raises Invalid if the model is not valid.
+    `has_fitted_table` means that its author has passed `fitted_on`. Raises Invalid if the model is not valid.
     """
     if (rows := _load_rows(artefacts)) is None:
         return None
@@ -154,7 +159,20 @@ def check_labels(artefacts: Artefacts, model: bytes) -> LabelCheck | None:
         readings = list(_list_readings(rows, model, outputs, preprocessing))
     problem = _find_problem(rows, measure, readings, score, constant if is_useless else None)
     suspicion = _suspect_edits(rows, model, preprocessing, work) if problem in ("", USELESS) else ""
-    return LabelCheck(measure, len(outputs), score, baseline, constant, problem, suspicion)
+    doubts = [f"{suspicion}. {advise_on_edits(has_fitted_table=has_fitted_table)}"] if suspicion else []
+    doubts += [HARD_LABELS] if _predicts_hard_labels(rows, outputs) else []
+    return LabelCheck(measure, len(outputs), score, baseline, constant, problem, ". Also, ".join(doubts))
+
+
+def _predicts_hard_labels(rows: LabelledRows, outputs: Array) -> bool:
+    """Return whether the metric scores probabilities, but the model has one certain output for each class."""
+    goal = rows.evaluator.goals[0]
+    metric = goal.definition
+    if not metric.is_classification or metric.uses_top_class or metric.top_k or goal.target_count > 1:
+        return False
+    distinct = np.unique(outputs, axis=0)
+    is_certain = compute_probabilities(distinct, are_logits=True).max(axis=1).min() > CERTAIN
+    return len(distinct) <= max(outputs.shape[1], 2) and bool(is_certain or np.isin(distinct, (0, 1)).all())
 
 
 def _suspect_edits(rows: LabelledRows, model: bytes, table: Preprocessing | None, work: int) -> str:

@@ -80,7 +80,8 @@ async def convert_and_check(
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
         to_beat = await _fetch_model_to_beat(reader, project_id, artefacts)
         artefacts = Artefacts.from_spec(artefacts.spec, to_beat, data=artefacts.data)
-    return CheckedModel(content, usage, await asyncio.to_thread(check_labels, artefacts, content))
+    check = await asyncio.to_thread(check_labels, artefacts, content, has_fitted_table=fitted_on is not None)
+    return CheckedModel(content, usage, check)
 
 
 async def _convert(

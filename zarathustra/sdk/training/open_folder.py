@@ -75,7 +75,7 @@ class OpenFolder:
                 or fails the check against the labels or `fitted_on`.
         """
         content = self._convert_model(model, fitted_on, force=force)
-        if check := check_labels(self._artefacts, content):
+        if check := check_labels(self._artefacts, content, has_fitted_table=fitted_on is not None):
             check.report(force=force)
         return write_file(self._folder / name, content)
 

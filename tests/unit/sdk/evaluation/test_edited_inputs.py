@@ -13,10 +13,11 @@ from sklearn.impute import SimpleImputer
 from sklearn.linear_model import Ridge
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import FunctionTransformer, OneHotEncoder
-from sklearn.tree import ExtraTreeRegressor
+from sklearn.tree import DecisionTreeClassifier, ExtraTreeRegressor
 
 from tests.kit.table_competitions import create
 from zarathustra import Invalid, OpenFolder
+from zarathustra.converters.edits.matching import find_edited_columns
 
 ORDER = {"poor": 0, "fair": 1, "good": 2}
 
@@ -74,6 +75,7 @@ def test_array_with_columns_in_another_order_is_refused_unless_forced(folder: Pa
         OpenFolder(folder).save(model, fitted_on=x)
     with pytest.warns(UserWarning, match="edit") as caught:
         assert OpenFolder(folder).save(model, "forced", fitted_on=x, force=True).exists()
+    assert not any("fitted_on" in str(one.message) for one in caught)
     assert any("'area', 'age' than" in str(one.message) for one in caught)
 
 
@@ -130,3 +132,36 @@ def test_table_that_cannot_be_compared_is_refused(folder: Path) -> None:
     for entry, table in ((model, y), (model, rows[:0]), (project.save(model), rows)):
         with pytest.raises(Invalid, match="`fitted_on`"):
             project.save(entry, fitted_on=table)
+
+
+COUNTS = {
+    "flag": (lambda x: x.assign(a=x.a > 0), [0]),
+    "rare values clipped": (lambda x: x.assign(b=x.b.clip(upper=3)), [1]),
+    "two flags": (lambda x: x.assign(a=x.a > 0, c=x.c > 1), [0, 2]),
+    "only flags": (lambda x: x > 0, [0, 1, 2]),
+    "flag in a sample": (lambda x: x[:700].assign(a=x.a > 0), [0]),
+    "flag after a filter": (lambda x: x[x.c < 2].assign(a=x.a > 0), [0]),
+    "bootstrap": (lambda x: x.sample(frac=1, replace=True, random_state=0), []),
+    "small bootstrap": (lambda x: x.sample(frac=0.6, replace=True, random_state=0), []),
+    "filtered bootstrap": (lambda x: x[x.a < 2].sample(len(x), replace=True, random_state=0), []),
+    "filtered and oversampled": (lambda x: pd.concat([x[x.a < 2], x[x.a < 2][:20]]), []),
+    "sampled and oversampled": (lambda x: pd.concat([x[:600], x[:600].query("a > 1")]), []),
+}
+
+
+@pytest.mark.parametrize("name", COUNTS)
+def test_edited_counts_are_told_from_repeated_rows_without_an_index(name: str) -> None:
+    prepare, edited = COUNTS[name]
+    for seed in range(10):
+        own = pd.DataFrame(np.random.default_rng(seed).poisson(0.8, (900, 3)), columns=[*"abc"])
+        given = prepare(own.sample(frac=1, random_state=0)).to_numpy(float)
+        assert find_edited_columns(given, own.to_numpy(float), np.arange(len(given))) == edited, seed
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_model_with_hard_labels_gets_a_warning(tmp_path: Path) -> None:
+    x, noise = np.random.default_rng(0).normal(size=(2, 1000))
+    folder = create(tmp_path, pd.DataFrame({"x": x, "y": x > noise}), metric="auc").folder
+    OpenFolder(folder).save(DecisionTreeClassifier(max_depth=3).fit(*read(folder)))
+    with pytest.warns(UserWarning, match="like class labels"):
+        OpenFolder(folder).save(DecisionTreeClassifier().fit(*read(folder)))

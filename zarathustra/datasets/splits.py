@@ -9,19 +9,18 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows
+from zarathustra.datasets.minimums import CLASS_MINIMUMS, PRIZE_MINIMUMS, Minimums
 from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_CLASS_ROWS, MIN_ROWS
 from zarathustra.formats.preprocessing import Array
 
 MAX_HIDDEN_ROWS: Final = 15_000  # only the default for callers of release 0.3.0; ours pass what operators can score
-MIN_TRAINING_ROWS: Final = 200
+MIN_TRAINING_ROWS: Final = PRIZE_MINIMUMS.training_rows
 FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative
 ENOUGH_VALIDATION_ROWS: Final = 4_000
 LEADERBOARD_SHARE: Final = 0.1  # of all rows
-MIN_LEADERBOARD_ROWS: Final = 200  # with fewer, the order of the entries is mostly luck
 MAX_LEADERBOARD_ROWS: Final = 5_000
 MAX_LEADERBOARD_OUTPUTS: Final = 250_000  # rows × outputs, so that an entrant uploads at most 1 MB of predictions
-MIN_LEADERBOARD_GROUPS: Final = 8
 
 
 @dataclass(frozen=True)
@@ -29,13 +28,14 @@ class Split:
     """Row indices of the training set (`public`) and the test set (`hidden`).
 
     `public` is ordered so that its last rows can serve as a validation set. `leaderboard` has the rows of the public
-    leaderboard, which are in neither set.
+    leaderboard, which are in neither set. If ids were generated, `ids` has the id for each index, or 0.
     """
 
     public: Rows
     hidden: Rows
     notes: dict[str, str] = field(default_factory=dict)
     leaderboard: Rows = field(default_factory=lambda: np.empty(0, np.int64))
+    ids: Rows | None = None
 
     def renumber(self, numbers: Rows) -> "Split":
         """Return the same split with `numbers[row]` in place of each row."""
@@ -50,7 +50,7 @@ def count_hidden_rows(
     If the fraction gives fewer than `min_rows`, it is increased, but not beyond half of the rows. Raises
     Invalid(BAD_DATA) if the test set would still be too small, or fewer than `spare` rows would remain for training.
     """
-    advice = suggest_class(rows - spare, min_rows)
+    advice = suggest_class(rows - min(spare, CLASS_MINIMUMS.training_rows), min_rows)
     if most < min_rows:
         raise _bad_data_error(f"the rows are too large: only {most:,} fit into a test set, which needs {min_rows}")
     if rows < min_rows + spare:
@@ -93,26 +93,28 @@ def split_at_random(rows: Rows, classes: Array | None, count: int, *, seed: int 
     return Split(shuffle(rows[order[~is_hidden]]), shuffle(rows[order[is_hidden]]))
 
 
-def split_by_group(rows: Rows, groups: Array, count: int, *, min_rows: int = MIN_ROWS) -> Split:
+def split_by_group(
+    rows: Rows, groups: Array, count: int, *, min_rows: int = MIN_ROWS, min_groups: int = BLOCKS
+) -> Split:
     """Split rows into training and test sets so that no group is in both. Each group's rows stay adjacent.
 
     The test set gets up to `count` rows, or more if it would otherwise be below the minimum size. Scoring cuts the test
-    set into BLOCKS consecutive blocks and treats them as independent. So the test set needs at least BLOCKS groups, and
-    a group that is larger than two blocks stays in the training set.
+    set into BLOCKS consecutive blocks and treats them as independent. So a confidence bound needs BLOCKS groups, the
+    default of `min_groups`. A group that is larger than two of that many equal parts stays in the training set.
 
     Raises Invalid(BAD_DATA) if too few groups qualify.
     """
     _, numbers, sizes = np.unique(groups, return_inverse=True, return_counts=True)
     order = np.random.default_rng(0).permutation(len(sizes))
-    largest = 2 * count // BLOCKS
+    largest = 2 * count // min_groups
     eligible = order[sizes[order] <= largest]
     totals = np.cumsum(sizes[eligible])
     chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, min_rows) + 1)]
-    if len(chosen) < BLOCKS or sizes[chosen].sum() < min_rows:
+    if len(chosen) < min_groups or sizes[chosen].sum() < min_rows:
         raise _bad_data_error(
-            f"--group: the test set needs at least {BLOCKS} groups of at most {largest:,} rows, and {min_rows} rows in "
-            f"all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only {len(chosen):,} can be "
-            "hidden. Raise --holdout, or group by a finer column"
+            f"--group: the test set needs at least {min_groups} groups of at most {largest:,} rows, and {min_rows} "
+            f"rows in all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only {len(chosen):,} "
+            "can be hidden. Raise --holdout, or group by a finer column"
         )
     adjacent = np.argsort(np.argsort(order)[numbers], kind="stable")
     is_hidden = np.isin(numbers[adjacent], chosen)
@@ -140,7 +142,13 @@ def split_by_time(rows: Rows, times: Array, count: int, *, most: int, min_rows: 
 
 
 def set_aside_leaderboard(
-    split: Split, *, outputs: int, classes: Array | None = None, groups: Array | None = None, times: Array | None = None
+    split: Split,
+    *,
+    outputs: int,
+    classes: Array | None = None,
+    groups: Array | None = None,
+    times: Array | None = None,
+    minimums: Minimums = PRIZE_MINIMUMS,
 ) -> Split:
     """Move training rows into the split of the public leaderboard, if there are enough. The test set stays the same.
 
@@ -150,25 +158,25 @@ def set_aside_leaderboard(
     rows = split.public
     share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
     count = min(share, MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs, len(split.hidden), len(rows) // 4)
-    if count < MIN_LEADERBOARD_ROWS:
+    if count < minimums.leaderboard_rows:
         return split
     if groups is None and times is None:
         sample = split_at_random(rows, classes, count)
         return replace(split, public=sample.public, leaderboard=sample.hidden)
     if groups is not None:
-        is_chosen = _choose_small_groups(groups, count)
+        is_chosen = _choose_small_groups(groups, count, minimums.leaderboard_groups)
     elif times is not None:
         cuts = np.append(_find_boundaries(times), len(rows))
         is_chosen = np.arange(len(rows)) >= cuts[np.searchsorted(cuts, len(rows) - count)]
-    if is_chosen.sum() < MIN_LEADERBOARD_ROWS:
+    if is_chosen.sum() < minimums.leaderboard_rows:
         return split
     return replace(split, public=rows[~is_chosen], leaderboard=rows[is_chosen])
 
 
-def _choose_small_groups(groups: Array, count: int) -> Array:
+def _choose_small_groups(groups: Array, count: int, min_groups: int) -> Array:
     """Return a mask of up to `count` rows from the first groups that are too small to dominate a score."""
     sizes = np.diff([0, *_find_boundaries(groups), len(groups)])
-    is_small = sizes <= count // MIN_LEADERBOARD_GROUPS
+    is_small = sizes <= count // min_groups
     return np.repeat(is_small & (np.cumsum(sizes * is_small) <= count), sizes)
 
 

@@ -14,9 +14,9 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Wei
+from zarathustra.datasets.minimums import CLASS_MINIMUMS, PRIZE_MINIMUMS, Minimums
 from zarathustra.drafting.baselines.validation import Progress
 from zarathustra.formats import metrics
-from zarathustra.formats.evaluators.holdout import MIN_CLASS_ROWS, MIN_ROWS
 from zarathustra.formats.metadata import MAX_TITLE
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.formats.release_key import KeyPair, generate_key_pair
@@ -177,9 +177,12 @@ class Options:
         return self.is_invited and self.prize is None
 
     @property
+    def minimums(self) -> Minimums:
+        return CLASS_MINIMUMS if self.is_class else PRIZE_MINIMUMS
+
+    @property
     def min_hidden_rows(self) -> int:
-        """The size of the smallest test set. Luck costs no money in a class."""
-        return MIN_CLASS_ROWS if self.is_class else MIN_ROWS
+        return self.minimums.hidden_rows
 
     @property
     def invited_entries(self) -> int:

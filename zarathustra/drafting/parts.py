@@ -37,7 +37,7 @@ class Parts:
     base: bytes = b""
     leaderboard: Encoded | None = None  # the rows of the public leaderboard, with their labels
     attachments: Mapping[str, bytes] = field(default_factory=dict)  # the files that `preprocessing` names
-    split_lines: Split | None = None  # the line numbers in the host's table, if we chose its split
+    split_lines: Split | None = None  # the line numbers in the host's table, if we chose its split or some ids
 
 
 def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:

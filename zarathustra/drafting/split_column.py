@@ -3,7 +3,7 @@
 A new random split would hide rows whose labels entrants already have in the old training file.
 """
 
-from collections.abc import Iterable
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -14,40 +14,63 @@ import pyarrow as pa
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import read_cells
-from zarathustra.datasets.splits import MAX_LEADERBOARD_OUTPUTS, MAX_LEADERBOARD_ROWS, MIN_LEADERBOARD_ROWS, Split
+from zarathustra.datasets.splits import MAX_LEADERBOARD_OUTPUTS, MAX_LEADERBOARD_ROWS, Split
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
+from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import Request, Table, fold_name, refuse
 from zarathustra.datasets.tables.writing import encode_table
 from zarathustra.drafting.options import ID, Options
 from zarathustra.formats.preprocessing import Array, is_present
 
 SPLIT_COLUMN: Final = "zarathustra_split"
+ID_COLUMN: Final = "zarathustra_id"  # the ids that were generated for files of predictions
 SUBSETS: Final = ("train", "test", "leaderboard")
 TRAIN, TEST, LEADERBOARD = range(len(SUBSETS))
 
 
-def find_split_columns(names: Iterable[str]) -> list[str]:
-    return [name for name in names if fold_name(name) == SPLIT_COLUMN]
+def find_split_column(columns: Mapping[str, Any], options: Options) -> str | None:
+    """Return the name of the split column among parsed or Arrow columns. In a class, it may have been renamed."""
+    roles = filter(None, [options.target, options.group, *options.other_targets, *options.dropped])
+    taken = set(map(fold_name, roles))
+    names = [name for name in columns if fold_name(name) not in taken]
+    found = [name for name in names if fold_name(name) == SPLIT_COLUMN]
+    if options.is_class and not found:
+        found = [name for name in names if _holds_subsets(columns[name])]
+    if len(found) > 1:
+        raise refuse(f"both {found[0]!r} and {found[1]!r} mark the test rows: leave one out with --drop")
+    return found[0] if found else None
 
 
-def take_split_column(table: Table) -> Table:
+def _holds_subsets(column: Array | pa.ChunkedArray) -> bool:
+    if isinstance(column, np.ndarray):
+        distinct = set(column) if column.dtype == object and column.ndim == 1 else set()
+    else:
+        distinct = set() if (texts := convert_to_text(column)) is None else set(texts.unique().to_pylist())
+    if not all(fold_name(str(one or "")) in ("", *SUBSETS) for one in distinct):
+        return False
+    return {SUBSETS[TRAIN], SUBSETS[TEST]} <= {fold_name(one) for one in distinct if one}
+
+
+def take_split_column(table: Table, options: Options) -> Table:
     """Move a table's split column, if it has one, into `subsets`. Raises Invalid(BAD_DATA) for an unknown value."""
-    if not (found := find_split_columns(table.columns)):
-        return table
-    values = table.columns[found[0]]
+    columns = {name: values for name, values in table.columns.items() if fold_name(name) != ID_COLUMN}
+    if not len(table.lines) or (found := find_split_column(columns, options)) is None:
+        return replace(table, columns=columns)
+    values = columns.pop(found)
     subsets = np.full(len(values), TRAIN)
     for row in np.flatnonzero(is_present(values)):
         if (name := fold_name(str(values[row]))) not in SUBSETS:
-            raise refuse(f"line {table.lines[row]}: {SPLIT_COLUMN} is {name[:30]!r}, and not {' or '.join(SUBSETS)}")
+            raise refuse(f"line {table.lines[row]}: {found} is {name[:30]!r}, and not {' or '.join(SUBSETS)}")
         subsets[row] = SUBSETS.index(name)
-    return replace(table, columns={key: one for key, one in table.columns.items() if key not in found}, subsets=subsets)
+    notes = {**table.notes, "split column": f"{found} chooses the test rows, and is not published"}
+    return replace(table, columns=columns, subsets=subsets, notes=notes)
 
 
 def keep_split(
     rows: Rows, subsets: Array, keys: Array | None, options: Options, *, most: int, outputs: int = 1, seed: int = 0
 ) -> Split:
     """Split rows as `subsets` says. The other arguments are those of `split_rows`. Raises Invalid(BAD_DATA)."""
-    rows, notes = np.random.default_rng(seed).permutation(rows), {"split": f"from the column {SPLIT_COLUMN}"}
+    rows, notes = np.random.default_rng(seed).permutation(rows), {}
     if keys is not None:
         if missing := np.count_nonzero(~is_present(keys[rows])):
             notes[f"without {options.group or options.time}"] = f"{format_count(int(missing))} left out"
@@ -55,16 +78,17 @@ def keep_split(
     is_hidden = subsets[rows] == TEST
     hidden, others = rows[is_hidden], rows[~is_hidden]
     if not (least := options.min_hidden_rows) <= len(hidden) <= most:
-        raise refuse(f"{SPLIT_COLUMN} marks {len(hidden):,} usable rows as test, but {least} to {most:,} are needed")
+        why = f"the split column marks {len(hidden):,} usable rows as test, but {least} to {most:,} are needed"
+        raise refuse(f"{why}: change the marks, or --drop the column for a new split")
     if keys is not None and options.group and np.isin(keys[others], keys[hidden]).any():
-        raise refuse(f"{SPLIT_COLUMN} marks only some rows of one {options.group} as test: mark whole groups")
+        raise refuse(f"the split column marks only some rows of one {options.group} as test: mark whole groups")
     if keys is not None and options.time and (keys[others] > keys[hidden].min()).any():
-        raise refuse(f"the rows that {SPLIT_COLUMN} marks as test are not the latest by {options.time}")
+        raise refuse(f"the rows that the split column marks as test are not the latest by {options.time}")
     marked = others[subsets[others] == LEADERBOARD]
     board = marked[-min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs, len(hidden)) :]
-    board = board if options.has_leaderboard and len(board) >= MIN_LEADERBOARD_ROWS else board[:0]
+    board = board if options.has_leaderboard and len(board) >= options.minimums.leaderboard_rows else board[:0]
     if len(board) < len(marked):
-        notes["split"] += f"; {format_count(len(marked) - len(board))} that the leaderboard cannot use left out"
+        notes["unused"] = f"{format_count(len(marked) - len(board))} that the leaderboard cannot use left out"
     return Split(others[subsets[others] == TRAIN], hidden, notes, board)
 
 
@@ -75,7 +99,10 @@ def _order_by_key(shuffled: Rows, keys: Array, *, is_time: bool) -> Rows:
 
 
 def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tuple[str, bytes]:
-    """Return the suffix and content of a copy of the host's table with a split column. `lines` are line numbers."""
+    """Return the suffix and content of a copy of the host's table with the split and any generated ids.
+
+    `lines` are line numbers.
+    """
     needed = [*filter(None, [options.target, options.group, options.time, options.weight]), *options.other_targets]
     needed += [name for name in options.id_columns if name != ID]
     try:
@@ -83,15 +110,21 @@ def encode_split_table(source: Path | Any, lines: Split, options: Options) -> tu
     except Invalid:  # a column was dropped because it cannot be read
         raw = read_cells(source, Request(needed, [name for name in options.dropped if name not in needed]))
     masks = [np.isin(raw.lines, one) for one in (lines.public, lines.hidden, lines.leaderboard)]
-    cells = raw.cells.drop_columns(find_split_columns(raw.cells.column_names))
+    names = raw.cells.column_names
+    own = find_split_column({name: raw.cells[name] for name in names}, options)
+    cells = raw.cells.drop_columns([one for one in names if one == own or fold_name(one) in (SPLIT_COLUMN, ID_COLUMN)])
     if not raw.is_typed:
         cells = pa.table({name: _prepare_for_csv(name, cells[name], options) for name in cells.column_names})
     for name in options.dropped:  # the same --drop must work on the copy, which lacks an index or unreadable column
-        if not any(_is_named(one, name) for one in (*cells.column_names, SPLIT_COLUMN)):
+        if not any(_is_named(one, name) for one in (*cells.column_names, SPLIT_COLUMN, ID_COLUMN)):
             cells = cells.append_column(name, pa.nulls(len(cells)))
-    cells = cells.append_column(SPLIT_COLUMN, pa.array(np.select(masks, SUBSETS, "")))
+    if lines.ids is not None:
+        ids = np.append(lines.ids, 0).take(raw.lines, mode="clip")
+        cells = cells.append_column(ID_COLUMN, pa.array(ids, mask=ids == 0))
+    cells = cells.append_column(SPLIT_COLUMN, raw.cells[own] if own else pa.array(np.select(masks, SUBSETS, "")))
+    decimal = options.decimal or infer_decimal_mark(raw, [*options.dropped, *options.id_columns, options.group or ""])
     # Excel needs the byte order mark.
-    return encode_table(cells, is_typed=raw.is_typed, encoding="utf-8-sig", decimal=options.decimal)
+    return encode_table(cells, is_typed=raw.is_typed, encoding="utf-8-sig", decimal=decimal)
 
 
 def _prepare_for_csv(name: str, column: pa.ChunkedArray, options: Options) -> pa.ChunkedArray:

@@ -21,6 +21,7 @@ from zarathustra.datasets.tables.table import find_column
 from zarathustra.drafting.options import Options
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
+from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_6
 
 
 def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
@@ -58,14 +59,13 @@ def split_rows(
     depends on the number of a model's `outputs` per row.
     """
     known = rows if keys is None else rows[is_present(keys[rows])]
-    # A smaller test set needs a newer evaluator format, so a class gets one only if its data is too small otherwise.
-    is_small = max(len(known) // 2, round(options.holdout * len(known))) < MIN_ROWS
-    min_rows, spare = options.min_hidden_rows if is_small else MIN_ROWS, MIN_TRAINING_ROWS if is_first else 0
+    minimums = options.minimums
+    min_rows, spare = _choose_min_hidden_rows(len(known), options), minimums.training_rows if is_first else 0
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=spare, min_rows=min_rows)
     if keys is None:
         split = split_at_random(rows, classes, count, seed=seed)
     elif options.group:
-        split = split_by_group(known, keys[known], count, min_rows=min_rows)
+        split = split_by_group(known, keys[known], count, min_rows=min_rows, min_groups=minimums.hidden_groups)
     else:
         split = split_by_time(known, keys[known], count, most=most, min_rows=min_rows)
     notes = dict(split.notes)
@@ -78,16 +78,22 @@ def split_rows(
     if not options.has_leaderboard:
         return split
     if keys is not None:
-        values = keys[split.public]
-        return set_aside_leaderboard(split, outputs=outputs, **{"groups" if options.group else "times": values})
+        by_key = {"groups" if options.group else "times": keys[split.public]}
+        return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, **by_key)
     labels = None if classes is None else classes[np.searchsorted(rows, split.public)]
-    return set_aside_leaderboard(split, outputs=outputs, classes=labels)
+    return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, classes=labels)
 
 
-def require_training_rows(split: Split) -> None:
+def _choose_min_hidden_rows(rows: int, options: Options) -> int:
+    """Return the size of the smallest test set. A class hides more rows if its network could not score it otherwise."""
+    is_old_network = EVALUATOR_4 in options.formats and EVALUATOR_6 not in options.formats
+    return MIN_ROWS if is_old_network and rows >= 2 * MIN_ROWS else options.min_hidden_rows
+
+
+def require_training_rows(split: Split, min_rows: int = MIN_TRAINING_ROWS) -> None:
     """Raise Invalid(BAD_DATA) if the split leaves too few rows to train a baseline."""
-    if len(split.public) < MIN_TRAINING_ROWS:
-        why = f"the split leaves {len(split.public):,} rows for training, which needs at least {MIN_TRAINING_ROWS}"
+    if len(split.public) < min_rows:
+        why = f"the split leaves {len(split.public):,} rows for training, which needs at least {min_rows}"
         raise Invalid(Reason.BAD_DATA, why)
 
 

@@ -39,7 +39,7 @@ def load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table
         time=options.time,
         options=options,
     )
-    table = take_split_column(table)
+    table = take_split_column(table, options)
     roles = [table.target, *(find_column(name, list(table.columns)) for name in kept + labels)]
     if labels and (repeated := [name for name in roles if roles.count(name) > 1]):
         raise Invalid(

@@ -11,7 +11,7 @@ import pytest
 from tests.kit.prediction_files import DEADLINE
 from zarathustra.core.errors import Invalid
 from zarathustra.drafting.options import Options
-from zarathustra.drafting.split_column import SPLIT_COLUMN
+from zarathustra.drafting.split_column import ID_COLUMN, SPLIT_COLUMN
 from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
 
 MODELS = Options(deadline=DEADLINE, target="rent", is_invited=True, baseline="linear", dropped=["tenant"])
@@ -30,7 +30,7 @@ def read_training(folder):
     if not (folder / "data.zip").exists():
         return pd.read_parquet(folder / "train.parquet")
     with ZipFile(folder / "data.zip") as archive:
-        return pd.read_csv(archive.open("train.csv"), decimal=",")
+        return pd.read_csv(archive.open("train.csv"))
 
 
 @pytest.mark.parametrize("kind", [MODELS, PREDICTIONS], ids=["models", "predictions"])
@@ -113,3 +113,46 @@ def test_saved_table_gives_the_same_training_values(tmp_path, extra):
     pd.testing.assert_frame_equal(
         *(read_training(tmp_path / one).sort_values("area", ignore_index=True) for one in "ab")
     )
+
+
+def publish_ids(folder, table, **options):
+    """Create a class, and return the area of each published id."""
+    init_competition(folder, table, replace(PREDICTIONS, **options))
+    with ZipFile(folder / "data.zip") as archive:
+        rows = pd.concat(pd.read_csv(archive.open(name)) for name in ("train.csv", "test.csv"))
+    assert list(rows) == ["id", "area", "house", "week", "rent"]
+    return dict(zip(rows.id, rows.area, strict=True))
+
+
+@pytest.mark.parametrize("dropped", [["tenant"], ["tenant", "id"]])
+def test_ids_keep_their_rows_through_two_corrections(tmp_path, dropped):
+    first = publish_ids(tmp_path / "a", make_rents(600).assign(**dict.fromkeys(dropped, "x")), dropped=dropped)
+    table = pd.read_csv(tmp_path / "a.split.csv")
+    added = pd.DataFrame({"area": [-1, -2], "rent": 5, SPLIT_COLUMN: ["test", None]})
+    table = pd.concat([table[table[ID_COLUMN] < 595], added]).sort_values("rent")
+    table.rename(columns={SPLIT_COLUMN: "Teil"}).to_csv(tmp_path / "saved.csv", sep=";", decimal=",", index=False)
+    second = publish_ids(tmp_path / "b", tmp_path / "saved.csv", dropped=dropped)
+    assert {key: second[key] for key in first if key in second} == {key: first[key] for key in range(1, 595)}
+    assert len(second) == 596
+    assert publish_ids(tmp_path / "c", pd.read_csv(tmp_path / "b.split.csv")[::-1], dropped=dropped) == second
+
+
+def test_split_table_without_ids_gets_ids_that_no_earlier_file_has(tmp_path):
+    first = publish_ids(tmp_path / "a", make_rents(600))
+    old = pd.read_csv(tmp_path / "a.split.csv").drop(columns=ID_COLUMN)  # as release 0.6.0 saved it
+    second, third = publish_ids(tmp_path / "b", old), publish_ids(tmp_path / "c", old[::-1])
+    assert len(first | second | third) == 3 * len(first)
+
+
+@pytest.mark.parametrize(("value", "cause"), [(7, "already on line"), (1.5, "not a generated id")])
+def test_edited_id_is_refused(value, cause):
+    with pytest.raises(Invalid, match=f"(?s)line 500: .*{cause}.*leave it empty"):
+        build_competition(make_rents(500).assign(**{ID_COLUMN: [*range(1, 500), value]}), PREDICTIONS)
+
+
+def test_models_get_neither_saved_ids_nor_a_renamed_split_column(tmp_path):
+    init_competition(tmp_path / "a", make_rents(500), PREDICTIONS)
+    table = pd.read_csv(tmp_path / "a.split.csv").rename(columns={SPLIT_COLUMN: "part"})
+    init_competition(tmp_path / "b", table, MODELS)
+    assert set(read_training(tmp_path / "b")) == {"area", "house", "week", "rent"}
+    assert set(read_training(tmp_path / "b").area) == set(read_training(tmp_path / "a").area)

@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.datasets.tables.dates import is_date, parse_clock, require_dates
-from zarathustra.datasets.tables.table import Ambiguity, Avoidable, Cell, refuse
+from zarathustra.datasets.tables.table import Ambiguity, Avoidable, Cell, clean_text, refuse
 
 # These mean "no value" among numbers and dates. In a text column only an empty cell does.
 MISSING: Final = frozenset(
@@ -65,6 +65,13 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
         return next(iter(found), default or POINT)
     line, text = ambiguous
     raise Avoidable(f"line {line}: {text!r} has two meanings", ": add --decimal . or --decimal ,")
+
+
+def write_with_point(text: str) -> str:
+    """Rewrite a number that has a decimal comma, such as "1.234,5" as "1234.5". Any other cell stays as it is."""
+    if COMMA not in _list_decimal_marks(cleaned := clean_text(text)):
+        return text
+    return _SPACES_IN_NUMBERS.sub("", cleaned).replace(POINT, "").replace(COMMA, POINT)
 
 
 def parse_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.float64] | None:

@@ -164,6 +164,12 @@ def parse_columns(
     return Table(columns, "", remarks, mark, dates, units=units, ambiguous=ambiguous)
 
 
+def list_marked_cells(raw: RawTable, name: str) -> list[Cell]:
+    """Return cells that show a column's decimal mark, or none unless it holds numbers that are written as text."""
+    column = _convert_raw_column(raw, name, None, {})
+    return column.marked_cells if isinstance(column, _TextColumn) and column.kind == "number" else []
+
+
 def _needs_numeric_dates(column: pa.ChunkedArray, kind: Kind | None) -> bool:
     """Return whether a typed column must hold dates, but has numbers that still have to be converted."""
     return kind in _DATES and not is_moment(column) and not (kind == "days" and column.type == pa.float32())

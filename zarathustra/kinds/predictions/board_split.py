@@ -8,10 +8,10 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows
-from zarathustra.datasets.splits import LEADERBOARD_SHARE, MIN_LEADERBOARD_GROUPS, MIN_LEADERBOARD_ROWS
+from zarathustra.datasets.minimums import PRIZE_MINIMUMS, Minimums
+from zarathustra.datasets.splits import LEADERBOARD_SHARE
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import RawTable, refuse
-from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.kinds.predictions.ids import mark_first_matches, parse_column
 from zarathustra.kinds.predictions.leaks import explain_by_group
@@ -22,7 +22,9 @@ MIN_EXPLAINED: Final = 0.01  # of the hidden labels' variance, by groups that th
 PERIODS: Final = 50  # into which a column of dates is cut, besides its days
 
 
-def split_solution(solution: Solution, keys: Array | None, *, is_by_time: bool, most: int) -> tuple[Rows, Rows]:
+def split_solution(
+    solution: Solution, keys: Array | None, *, is_by_time: bool, most: int, minimums: Minimums
+) -> tuple[Rows, Rows]:
     """Return the rows of the test set and those of the leaderboard, which are at most `most`.
 
     `keys` are the rows' groups or times. The leaderboard then gets whole groups or the earliest rows, and rows with
@@ -42,9 +44,9 @@ def split_solution(solution: Solution, keys: Array | None, *, is_by_time: bool, 
     count = min(most, int(LEADERBOARD_SHARE * len(rows)))
     if keys is not None:
         rows = rows[np.argsort(keys[rows] if is_by_time else _rank_groups(keys[rows], count), kind="stable")]
-    if count < MIN_LEADERBOARD_ROWS:
+    if count < minimums.leaderboard_rows:
         return rows, rows[:0]
-    cut = count if keys is None else _find_cut(keys[rows], count, "--time" if is_by_time else "--group")
+    cut = count if keys is None else _find_cut(keys[rows], count, "--time" if is_by_time else "--group", minimums)
     board = rows[:cut]
     return rows[cut:], board[np.isin(board, np.sort(board)[:most])]  # a surplus is not scored at all
 
@@ -56,13 +58,15 @@ def _rank_groups(groups: Array, count: int) -> Array:
     return np.asarray(np.argsort(order)[numbers])
 
 
-def _find_cut(keys: Array, count: int, flag: str) -> int:
+def _find_cut(keys: Array, count: int, flag: str, minimums: Minimums) -> int:
     """Return the position nearest to `count` at which the key changes."""
-    cuts, latest = np.flatnonzero(keys[1:] != keys[:-1]) + 1, min(len(keys) // 2, len(keys) - MIN_ROWS)
-    if not len(allowed := cuts[(cuts >= MIN_LEADERBOARD_ROWS) & (cuts <= latest)]):
+    cuts, latest = np.flatnonzero(keys[1:] != keys[:-1]) + 1, min(len(keys) // 2, len(keys) - minimums.hidden_rows)
+    if not len(allowed := cuts[(cuts >= minimums.leaderboard_rows) & (cuts <= latest)]):
+        if count < PRIZE_MINIMUMS.leaderboard_rows:  # a small class does without a leaderboard
+            return 0
         raise refuse(
             f"{flag}: rows with the same value must stay together, and no split gives the leaderboard "
-            f"{MIN_LEADERBOARD_ROWS} to {latest:,} of them. Use a column with more than {len(cuts) + 1:,} values"
+            f"{minimums.leaderboard_rows} to {latest:,} of them. Use a column with more than {len(cuts) + 1:,} values"
         )
     return int(allowed[np.abs(allowed - count).argmin()])
 
@@ -98,7 +102,7 @@ def _list_groupings(values: Array, *, is_date: bool) -> list[Array]:
     if values.dtype != object and (values[is_present(values)] % 1).any():
         return []
     groups = encode_texts(values)[0] if values.dtype == object else values
-    return [groups] if len(np.unique(groups)) >= MIN_LEADERBOARD_GROUPS else []
+    return [groups] if len(np.unique(groups)) >= PRIZE_MINIMUMS.leaderboard_groups else []
 
 
 def _measure_sharing(groups: Array, labels: Array, is_public: Array) -> float:

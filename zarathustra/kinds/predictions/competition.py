@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from math import floor, log10
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,9 +16,10 @@ from zarathustra.datasets.features import Rows, format_count, take_rows
 from zarathustra.datasets.splits import (
     MAX_LEADERBOARD_OUTPUTS,
     MAX_LEADERBOARD_ROWS,
-    MIN_LEADERBOARD_ROWS,
     suggest_class,
 )
+from zarathustra.datasets.tables.cells import COMMA
+from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import RawTable
 from zarathustra.drafting.baselines.objectives import fit_constant_value
 from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
@@ -48,7 +50,7 @@ from zarathustra.kinds.predictions.data_folder import list_data_files, pack_data
 from zarathustra.kinds.predictions.description import PROMISE, Form, describe_columns
 from zarathustra.kinds.predictions.entries import Template, read_predictions, write_sample
 from zarathustra.kinds.predictions.ids import has_columns, mark_first_matches, parse_column, quote_id, sort_ids
-from zarathustra.kinds.predictions.leaks import find_leaks
+from zarathustra.kinds.predictions.leaks import find_leaks, find_leaks_in_split
 from zarathustra.kinds.predictions.lookup import (
     MAX_ROWS,
     compute_outputs,
@@ -58,7 +60,7 @@ from zarathustra.kinds.predictions.lookup import (
 )
 from zarathustra.kinds.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.kinds.predictions.solution import PUBLIC, Solution, read_solution
-from zarathustra.kinds.predictions.table_split import split_table
+from zarathustra.kinds.predictions.table_split import TableSplit, split_table
 from zarathustra.kinds.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.store.unixfs import compute_cid
@@ -92,18 +94,19 @@ def build_prediction_parts(data: Path | Any, options: Options) -> Parts:
     if options.solution is None:
         options.progress("splitting the table")
         with TemporaryDirectory() as folder:
-            solution, lines = split_table(data, Path(folder), options)
-            options = replace(options, solution=solution, dropped=())
-            parts = _build_parts(Path(folder), options, subject=data.stem if isinstance(data, Path) else "")
-            return replace(parts, split_lines=lines)
+            split = split_table(data, Path(folder), options)
+            options = replace(options, solution=split.solution, dropped=(), decimal=None)
+            parts = _build_parts(Path(folder), options, split, subject=data.stem if isinstance(data, Path) else "")
+            return replace(parts, split_lines=split.lines)
     if not isinstance(data, Path):
         raise Invalid(Reason.BAD_SETTING, "with a solution, the data is the path of a folder or file to publish")
-    return _build_parts(data, options, subject=data.resolve().name)
+    return _build_parts(data, options, None, subject=data.resolve().name)
 
 
-def _build_parts(data: Path, options: Options, *, subject: str) -> Parts:
+def _build_parts(data: Path, options: Options, split: TableSplit | None, *, subject: str) -> Parts:
+    """Build a competition on the files in `data`, which are the host's own unless they come from a `split`."""
     files = list_data_files(data)
-    layout = _lay_out(files, options)
+    layout = _lay_out(files, options, split)
     setup, evaluator, test_set, leaderboard = layout.setup, layout.evaluator, layout.test_set, layout.leaderboard
     has_board = len(leaderboard.targets) > 0
     known = leaderboard if has_board else test_set  # what is published says nothing about hidden rows if it need not
@@ -151,16 +154,17 @@ def _build_parts(data: Path, options: Options, *, subject: str) -> Parts:
     )
 
 
-def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
+def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | None) -> _Layout:
     options.progress("reading the solution")
     targets = [*filter(None, [options.target]), *options.other_targets]
     key = options.group or options.time
     roles = {"weight": options.weight, "key": key}
-    solution = read_solution(
-        options.solution, id_columns=options.id_columns, targets=targets, decimal=options.decimal, **roles
-    )
+    read = partial(read_solution, options.solution, id_columns=options.id_columns, targets=targets, **roles)
+    solution = read(decimal=options.decimal)
     test = find_test_table(files, solution, key)
     training = find_training_table(files, solution, [test.name] if test else [])
+    if solution.has_doubtful_commas and training and infer_decimal_mark(training, solution.id_columns) == COMMA:
+        solution = read(decimal=options.decimal or COMMA)
     setup, labels, metric = _encode_labels(solution, training, options)
     keys = None if key is None else _read_keys(solution, test, key, options)
     hidden, board = _split(solution, setup, keys, options)
@@ -173,7 +177,13 @@ def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
     chosen = get_metric(evaluator["metric"])
 
     options.progress("looking for leaked labels")
-    warnings += find_leaks(solution, labels, files, test, has_classes=bool(setup.target.classes))
+    has_classes = bool(setup.target.classes)
+    if split is None or test is None:
+        warnings += find_leaks(solution, labels, files, test, has_classes=has_classes)
+    else:
+        warnings += find_leaks_in_split(
+            solution, labels, training, test, has_classes=has_classes, has_own_ids=split.has_own_ids
+        )
     if test is not None and len(board):
         warnings += warn_about_shared_groups(test, training, labels, hidden=hidden, board=board)
     return _Layout(
@@ -230,7 +240,7 @@ def _split(solution: Solution, setup: PredictionFiles, keys: Array | None, optio
     """Return the rows of the test set and of the leaderboard. Raises Invalid if they are too few or too many."""
     has_board = options.has_leaderboard or (solution.usage is not None and PUBLIC in solution.usage)
     most = min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // _count_outputs(setup)) if has_board else 0
-    hidden, board = split_solution(solution, keys, is_by_time=bool(options.time), most=most)
+    hidden, board = split_solution(solution, keys, is_by_time=bool(options.time), most=most, minimums=options.minimums)
     board = board[: max(0, min(len(hidden), MAX_ROWS - len(hidden)))]
     if not (low := options.min_hidden_rows) <= len(hidden) <= MAX_ROWS:
         more = f"add rows{suggest_class(len(hidden), low)}"
@@ -240,7 +250,7 @@ def _split(solution: Solution, setup: PredictionFiles, keys: Array | None, optio
     if solution.weights is not None and options.weight:
         columns = {options.weight: solution.weights}
         select_complete_rows(columns, np.union1d(hidden, board), other_targets=(), weight=options.weight, notes={})
-    return hidden, board if len(board) >= MIN_LEADERBOARD_ROWS else board[:0]
+    return hidden, board if len(board) >= options.minimums.leaderboard_rows else board[:0]
 
 
 def _list_sample_rows(

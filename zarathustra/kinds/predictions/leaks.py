@@ -29,6 +29,7 @@ from zarathustra.kinds.predictions.solution import Solution
 MAX_JOINED_COLUMNS: Final = 16
 MIN_ROWS: Final = 50
 SAMPLE_ROWS: Final = 10_000  # on which a column is compared with the labels
+MIN_TRAINING_SHARE: Final = 0.25  # a table with so many other rows needs its label column
 BINS: Final = 20
 MIN_EXPLAINED: Final = 0.05  # of the labels' variance, beyond chance, for an order to count as a leak
 COPIED: Final = 0.98  # the share of the variance that a copy of the labels explains, whatever its coding or unit
@@ -38,13 +39,7 @@ def find_leaks(
     solution: Solution, targets: Array, files: Mapping[str, Path], test: PublicTestTable | None, *, has_classes: bool
 ) -> list[str]:
     """Return a warning for each way in which public files reveal labels. `targets` has a row for each id, or NaN."""
-    warnings = []
-    orders = sort_ids(solution.ids), sort_ids([text[::-1] + " " for text in solution.ids])
-    if any(_follows_order(targets[order]) for order in orders):
-        warnings.append(
-            f"The ids in {join_names(solution.id_columns)} predict the labels, and entrants see them. Unless that is "
-            "intended, as with dates, replace them with random ones in all files."
-        )
+    warnings = _check_ids(solution, targets, "replace them with random ones in all files")
     if _is_in_folder_names(solution, targets, list(files)):
         warnings.append("The folder of each test file gives away its label. Move the test files into one folder.")
     for name, raw in iter_tables(files, solution):
@@ -54,6 +49,47 @@ def find_leaks(
     return warnings
 
 
+def find_leaks_in_split(
+    solution: Solution,
+    targets: Array,
+    training: RawTable | None,
+    test: PublicTestTable,
+    *,
+    has_classes: bool,
+    has_own_ids: bool,
+) -> list[str]:
+    """Return the warnings for files that we made from one table. The host can change only that, and its options."""
+    remedy = "remove them with --drop and leave out --id, so that the rows get new ids"
+    warnings = _check_ids(solution, targets, remedy) if has_own_ids else []
+    inputs = _parse_inputs(test.raw, test.id_columns)
+    for columns in _find_leaking_columns(inputs, targets[test.rows], has_classes=has_classes):
+        warnings.append(_describe_leak(columns, test.name, "with --drop"))
+    if training is not None and (count := _count_labelled_rows(training, _join(training, test), solution, targets)):
+        warnings.append(
+            f"{count:,} test rows are duplicates of training rows, so entrants can look up their labels. Remove the "
+            "duplicates from your table, or keep them together with --group."
+        )
+    return warnings
+
+
+def _check_ids(solution: Solution, targets: Array, remedy: str) -> list[str]:
+    orders = sort_ids(solution.ids), sort_ids([text[::-1] + " " for text in solution.ids])
+    if not any(_follows_order(targets[order]) for order in orders):
+        return []
+    return [
+        f"The ids in {join_names(solution.id_columns)} predict the labels, and entrants see them. Unless that is "
+        f"intended, as with dates, {remedy}."
+    ]
+
+
+def _count_labelled_rows(raw: RawTable, rows: Rows, solution: Solution, targets: Array) -> int:
+    """Count the test rows in a table, if it has their labels in a label column. `rows` are its matches, or -1."""
+    is_first = mark_first_matches(rows)
+    others = [name for name in raw.cells.column_names if not has_columns(list(solution.labels), [name])]
+    labels = _parse_inputs(raw.keep(is_first, {}), others)
+    return int(is_first.sum()) if any(_is_copy(one, targets[rows[is_first]]) for one in labels.values()) else 0
+
+
 def _check_table(
     name: str, raw: RawTable, solution: Solution, targets: Array, test: PublicTestTable | None, *, has_classes: bool
 ) -> list[str]:
@@ -61,6 +97,9 @@ def _check_table(
     for number, (id_columns, rows) in enumerate(_list_alignments(raw, solution, test)):
         if len(np.unique(rows[rows >= 0])) < MIN_ROWS:
             continue
+        is_training = "train" in name.lower() or (test is not None and (rows < 0).mean() > MIN_TRAINING_SHARE)
+        if is_training and (count := _count_labelled_rows(raw, rows, solution, targets)):
+            return [f"{count:,} test rows also occur in {name}, with their labels. Remove these rows from {name}."]
         is_first = mark_first_matches(rows)
         matched, known = raw.keep(is_first, {}), rows[is_first]
         columns = _parse_inputs(matched, id_columns)
@@ -72,11 +111,11 @@ def _check_table(
     return [_describe_leak([one], name) for one in _list_reordered_labels(raw, solution)][:1] or warnings
 
 
-def _describe_leak(columns: Sequence[str], table: str) -> str:
+def _describe_leak(columns: Sequence[str], table: str, how: str = "before you publish") -> str:
     names = f"{join_names(columns, limit=MAX_TERMS)} of {table}"
     if len(columns) == 1:
-        return f"The column {names} gives away the hidden labels. Remove it before you publish."
-    return f"The columns {names} give away the hidden labels. Remove them before you publish."
+        return f"The column {names} gives away the hidden labels. Remove it {how}."
+    return f"The columns {names} give away the hidden labels. Remove them {how}."
 
 
 def _list_alignments(
@@ -117,9 +156,9 @@ def _is_sorted(rows: Rows, ids: Sequence[str]) -> bool:
     return bool((np.diff(np.argsort(sort_ids(ids))[rows]) >= 0).all())
 
 
-def _parse_inputs(raw: RawTable, id_columns: Sequence[str]) -> Columns:
+def _parse_inputs(raw: RawTable, skipped: Sequence[str]) -> Columns:
     columns = {}
-    for name in (name for name in raw.cells.column_names if name not in id_columns):
+    for name in (name for name in raw.cells.column_names if name not in skipped):
         with suppress(Invalid):
             columns[name] = parse_column(raw, name)[0]
     return columns

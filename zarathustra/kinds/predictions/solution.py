@@ -10,16 +10,21 @@ from typing import Any, Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.sentences import join_names
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.features import Rows
 from zarathustra.datasets.sources import load_cells
 from zarathustra.datasets.tables.columns import parse_columns
+from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
+from zarathustra.drafting.split_column import SPLIT_COLUMN
 from zarathustra.formats.preprocessing import Array, Columns, is_present
 from zarathustra.kinds.predictions.ids import IdIndex, read_ids, read_texts
 
 USAGE: Final = "usage"  # the column's name on Kaggle
 PRIVATE, PUBLIC, IGNORED = USAGES = ("private", "public", "ignored")
+SPLIT_NAMES: Final = (SPLIT_COLUMN, "split", "subset", "set", "partition")  # these count only if their values fit
+SYNONYMS: Final = {"test": PRIVATE, "leaderboard": PUBLIC, "train": IGNORED}
 
 
 @dataclass(frozen=True)
@@ -27,6 +32,7 @@ class Solution:
     """The rows of a solution file, ordered by a hash of their id, so that their order says nothing about their labels.
 
     `positions` are the rows' places in the file, `raw`. `usage` is None if the file has no such column.
+    `has_doubtful_commas` means that labels such as "1,659" were read as thousands, but could be decimals.
     """
 
     id_columns: tuple[str, ...]
@@ -37,6 +43,7 @@ class Solution:
     positions: Array
     raw: RawTable
     notes: Mapping[str, str]
+    has_doubtful_commas: bool = False
 
     @cached_property
     def index(self) -> IdIndex:
@@ -65,7 +72,7 @@ def read_solution(
     raw = source if isinstance(source, RawTable) else _load(source, needed)
     names = raw.cells.column_names
     id_columns, weight = tuple(find_column(one, names) for one in id_columns), weight and find_column(weight, names)
-    usage_column = next((name for name in names if fold_name(name) == USAGE and name not in targets), None)
+    usage_column = _find_usage_column(raw, [name for name in names if name not in (*targets, *id_columns, key)])
     roles = [*id_columns, *filter(None, [weight, usage_column])]
     roles += [name for name in names if key and fold_name(name) == fold_name(key) and name not in id_columns]
     targets = [find_column(name, names) for name in targets] or _list_targets(names, roles)
@@ -74,7 +81,9 @@ def read_solution(
         raise Invalid(Reason.BAD_SETTING, why)
     ids, usage = read_distinct_ids(raw, id_columns), _read_usage(raw, usage_column) if usage_column else None
     chosen = replace(raw, cells=raw.cells.select([*targets, *filter(None, [weight])]))
-    table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=raw.decimal)
+    mark = infer_decimal_mark(raw, [*id_columns, key or ""])
+    table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=mark)
+    unused = [name for name in names if name not in (*roles, *targets, *INDEX_COLUMNS)]
     for name in chosen.cells.column_names:
         if name not in table.columns or table.columns[name].ndim > 1 or name in table.dates:
             raise refuse(f"the column {name!r} must hold one number or class in each row")
@@ -90,7 +99,10 @@ def read_solution(
         usage=None if usage is None else usage[order],
         positions=order,
         raw=raw,
-        notes=table.notes,
+        notes={**table.notes, **({"unused in the solution": join_names(unused)} if unused else {})},
+        has_doubtful_commas=any(
+            "," in one.text and "%" not in one.text and not one.is_plain for one in table.ambiguous.values()
+        ),
     )
 
 
@@ -118,8 +130,18 @@ def _list_targets(names: Sequence[str], roles: Sequence[str]) -> list[str]:
     return targets
 
 
+def _find_usage_column(raw: RawTable, names: Sequence[str]) -> str | None:
+    found = [name for name in names if fold_name(name) == USAGE]
+    found += [name for name in names if fold_name(name) in SPLIT_NAMES and set(_list_usages(raw, name)) <= set(USAGES)]
+    return found[0] if found else None
+
+
+def _list_usages(raw: RawTable, name: str) -> list[str]:
+    return [SYNONYMS.get(text, text) for text in map(str.casefold, read_texts(raw, name))]
+
+
 def _read_usage(raw: RawTable, name: str) -> Array:
-    usage = np.array([text.casefold() for text in read_texts(raw, name)])
+    usage = np.array(_list_usages(raw, name))
     if len(wrong := np.flatnonzero(~np.isin(usage, USAGES))):
         found = f"line {raw.lines[wrong[0]]}: {name!r} is {str(usage[wrong[0]])[:40]!r}"
         raise refuse(f"{found}, but must be Public, Private or Ignored")

@@ -3,25 +3,27 @@
 from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.features import format_count, is_classification
+from zarathustra.datasets.features import Rows, format_count, is_classification
 from zarathustra.datasets.sources import is_image_folder, read_cells
 from zarathustra.datasets.splits import MAX_LEADERBOARD_ROWS, Split
 from zarathustra.datasets.tables.arrow_types import convert_to_text
 from zarathustra.datasets.tables.columns import parse_columns
-from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, refuse, sample_row_mask
+from zarathustra.datasets.tables.decimal_marks import use_decimal_points
+from zarathustra.datasets.tables.table import Kind, RawTable, Request, find_column, fold_name, refuse, sample_row_mask
 from zarathustra.datasets.tables.writing import encode_table
 from zarathustra.drafting.options import ID, Options
-from zarathustra.drafting.split_column import find_split_columns, keep_split, take_split_column
+from zarathustra.drafting.split_column import ID_COLUMN, find_split_column, keep_split, take_split_column
 from zarathustra.drafting.splitting import describe_split, find_keys, require_training_rows, split_rows
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import is_present
+from zarathustra.kinds.predictions.generated_ids import complete_ids, read_saved_ids
 from zarathustra.kinds.predictions.ids import has_columns
 from zarathustra.kinds.predictions.lookup import MAX_ROWS
 from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, USAGE, read_distinct_ids
@@ -29,11 +31,18 @@ from zarathustra.kinds.predictions.solution import PRIVATE, PUBLIC, USAGE, read_
 HASHED_ROWS: Final = 1_000
 
 
-def split_table(source: Path | Any, folder: Path, options: Options) -> tuple[RawTable, Split | None]:
-    """Write the training and test files into a folder, with their cells unchanged.
+class TableSplit(NamedTuple):
+    """The secret results of splitting a table. `lines` is None if the table already records its split and its ids."""
 
-    Returns the solution, and the split's line numbers unless the table had its own split. A table without a column
-    of ids gets one. Raises Invalid with the cause.
+    solution: RawTable
+    lines: Split | None
+    has_own_ids: bool
+
+
+def split_table(source: Path | Any, folder: Path, options: Options) -> TableSplit:
+    """Write the training and test files into a folder. Their cells are unchanged, except for decimal commas.
+
+    A table without a column of ids gets one. Raises Invalid with the cause.
     """
     if options.target is None or (isinstance(source, Path) and is_image_folder(source)):
         why = "--predictions needs one table and its --target, or any files and a --solution with the hidden labels"
@@ -44,13 +53,12 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> tuple[Raw
     dropped = [name for name in options.dropped if not has_columns(keys, [name])]  # a dropped key still splits the rows
     raw = read_cells(source, Request(needed, dropped))
     labels, keys = ([find_column(name, raw.cells.column_names) for name in names] for names in (labels, keys))
-    if has_ids := options.id_columns != (ID,) or has_columns(raw.cells.column_names, [ID]):
-        read_distinct_ids(raw, options.id_columns)
-    split = _split(raw, labels, keys, options)
-    rows, count = np.concatenate([split.public, split.leaderboard, split.hidden]), len(split.public)
-    own_split = find_split_columns(raw.cells.column_names)
-    cells = raw.cells.drop_columns(own_split).take(rows)
-    cells = cells if has_ids else cells.add_column(0, ID, pa.array(1 + np.arange(len(rows))))
+    own_ids, random = _find_own_ids(raw, options), _seed_generator(raw, labels[0])
+    raw = use_decimal_points(raw, options.decimal, [*own_ids, *(keys if options.group else ())])
+    marks = find_split_column({name: raw.cells[name] for name in raw.cells.column_names}, options)
+    split = _split(raw, labels, [*keys, *filter(None, [marks])], random, options)
+    cells, lines = _arrange_rows(raw, split, marks, has_own_ids=bool(own_ids))
+    rows, count = _list_rows(split), len(split.public)
     public = cells.drop_columns(keys if len(dropped) < len(options.dropped) else [])
     training = _write(public[:count], folder / "train", is_typed=raw.is_typed)
     test = _write(
@@ -64,19 +72,53 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> tuple[Raw
     usage = pa.array([PUBLIC] * len(split.leaderboard) + [PRIVATE] * len(split.hidden))
     solution = solution.add_column(0, USAGE.upper() if USAGE in solution.column_names else USAGE, usage)
     files = f"{training} with {format_count(count)}, and {test} with {describe_split(options)}"
-    hidden = replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes={"files": files, **split.notes})
-    return hidden, None if own_split else split.renumber(raw.lines)
+    notes = {"files": files, **split.notes}
+    if marks is None and has_columns(raw.cells.column_names, [ID_COLUMN]):
+        notes["careful"] = "the split column is gone, so the earlier training file gives away most of the hidden labels"
+    hidden = replace(raw, cells=solution, lines=raw.lines[rows[count:]], notes=notes)
+    return TableSplit(hidden, lines, bool(own_ids))
 
 
-def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) -> Split:
+def _find_own_ids(raw: RawTable, options: Options) -> list[str]:
+    """Return the host's columns of ids, if it has any. Raises Invalid(BAD_DATA) if they cannot be used."""
+    names = raw.cells.column_names
+    if options.id_columns == (ID,) and not has_columns(names, [ID]):
+        return []
+    if has_columns(names, [ID_COLUMN]):
+        raise refuse(f"the rows already have ids in {ID_COLUMN}: leave out --id, and --drop any column named {ID}")
+    read_distinct_ids(raw, options.id_columns)
+    return [find_column(name, names) for name in options.id_columns]
+
+
+def _list_rows(split: Split) -> Rows:
+    return np.concatenate([split.public, split.leaderboard, split.hidden])
+
+
+def _arrange_rows(
+    raw: RawTable, split: Split, marks: str | None, *, has_own_ids: bool
+) -> tuple[pa.Table, Split | None]:
+    """Return the split's rows with their ids, and the `lines` of a TableSplit. `marks` names the split column."""
+    rows, lines = _list_rows(split), split.renumber(raw.lines)
+    ours = [name for name in raw.cells.column_names if name == marks or fold_name(name) == ID_COLUMN]
+    cells = raw.cells.drop_columns(ours).take(rows)
+    if has_own_ids:
+        return cells, None if marks else lines
+    saved = read_saved_ids(raw)
+    ids = complete_ids(raw, saved, rows, is_correction=bool(ours))
+    by_line = np.zeros(raw.lines.max() + 1, np.int64)
+    by_line[raw.lines] = ids
+    is_recorded = marks is not None and saved[rows].all()
+    return cells.add_column(0, ID, pa.array(ids[rows])), None if is_recorded else replace(lines, ids=by_line)
+
+
+def _split(raw: RawTable, labels: list[str], keys: list[str], random: np.random.Generator, options: Options) -> Split:
+    """Split a table's rows. `keys` are the columns that decide how: the group or time, and the split column."""
     kinds: dict[str, Kind] = dict.fromkeys(keys if options.group else (), "text")
-    names = list(dict.fromkeys([*labels, *keys, *find_split_columns(raw.cells.column_names)]))
-    chosen = replace(raw, cells=raw.cells.select(names))
-    table = parse_columns(chosen, kinds, decimal=options.decimal, default=raw.decimal)
-    table = take_split_column(replace(table, target=labels[0], lines=raw.lines))
+    chosen = replace(raw, cells=raw.cells.select(list(dict.fromkeys([*labels, *keys]))))
+    table = parse_columns(chosen, kinds, default=raw.decimal)
+    table = take_split_column(replace(table, target=labels[0], lines=raw.lines, notes=raw.notes), options)
     if nested := [name for name in labels if name not in table.columns or table.columns[name].ndim > 1]:
         raise refuse(f"the column {nested[0]!r} must hold one number or class in each row")
-    random = _seed_generator(raw, labels[0])
     order = random.permutation(len(raw.lines))
     order = order[np.all([is_present(table.columns[name][order]) for name in labels], axis=0)]
     is_forced = options.has_classes or (options.metric is not None and get_metric(options.metric).is_classification)
@@ -90,8 +132,8 @@ def _split(raw: RawTable, labels: list[str], keys: list[str], options: Options) 
         split = split_rows(rows, values, options, classes=classes, most=most)
     else:
         split = keep_split(rows, table.subsets[order], values, options, most=most)
-    require_training_rows(split)
-    notes = {**raw.notes, **split.notes}
+    require_training_rows(split, options.minimums.training_rows)
+    notes = {**table.notes, **split.notes}
     if unlabelled := len(raw.lines) - len(order):
         notes["without target"] = f"{format_count(unlabelled)} left out"
     parts = split.public, split.hidden, split.leaderboard

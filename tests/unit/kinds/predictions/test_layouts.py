@@ -64,7 +64,7 @@ async def test_table_is_split_repeatably_with_all_columns_and_without_its_order(
     table = make_table(890)
     draft, again = (build_competition(table, CLASS) for _ in range(2))
     test, training = read_files(draft.artefacts)
-    assert (len(training), len(test), list(test)) == (623, 267, ["id", "day", "cabin", "family"])
+    assert (len(training), len(test), list(test)) == (534, 356, ["id", "day", "cabin", "family"])
     assert sorted([*test["cabin"], *training["cabin"]]) == sorted(table["cabin"])
     assert await score(draft, test.merge(table)[["id", "y"]]) == 1
     assert abs(test.merge(table)["y"].autocorr()) < 0.2
@@ -76,7 +76,7 @@ def test_order_of_the_test_rows_reveals_no_label(tmp_path):
     """A stratified sample ends with a run of one class, and anybody can undo a shuffle with a known seed."""
     runs = 0
     for rows in range(890, 910):
-        labels = split_table(make_table(rows), tmp_path, CLASS)[0].cells["y"].to_numpy()
+        labels = split_table(make_table(rows), tmp_path, CLASS).solution.cells["y"].to_numpy()[rows // 10 :]
         _training, order = map(np.random.default_rng(1).permutation, (rows - len(labels), len(labels)))
         unshuffled = labels[np.argsort(order)]
         runs += len(set(unshuffled[-6:])) == 1
@@ -95,8 +95,8 @@ def test_table_is_split_by_group_or_time_with_a_leaderboard(option):
 
 
 def test_newest_format_is_used_only_for_a_small_test_set(tmp_path):
-    drafts = [build(tmp_path, make_solution(rows), is_invited=True) for rows in (499, 500)]
-    drafts += [build_competition(make_table(rows), CLASS) for rows in (300, 1_000)]
+    drafts = [build(tmp_path, make_solution(rows), is_invited=True) for rows in (499, 555)]
+    drafts += [build_competition(make_table(rows), CLASS) for rows in (300, 1_667)]
     found = [(one.measure.test_rows, find_format(one.artefacts.evaluator)[-1]) for one in drafts]
     assert found == [(499, "6"), (500, "4"), (100, "6"), (500, "4")]
 

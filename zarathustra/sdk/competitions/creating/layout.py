@@ -92,7 +92,7 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
             split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs, seed=seed)
         else:
             split = keep_split(rows, table.subsets, keys, options, most=most, outputs=outputs, seed=seed)
-        require_training_rows(split)
+        require_training_rows(split, options.minimums.training_rows)
         layout = _lay_out(table, keys, split, options, tokenizer)
         rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}
         allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)

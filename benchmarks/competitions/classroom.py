@@ -75,7 +75,7 @@ async def rush(contest: Contest, running: RunningRelayer, students: int) -> None
     counted = 0
     for account in (entrants.open(number).address for number in range(students)):
         chosen = (await contest.reader.holdout.fetch_choice(PROJECT, account)).commitments
-        held = running.relayer.models.select(PROJECT, "account = ?", account)
+        held = running.relayer.models.list_of_account(PROJECT, account)
         counted += any(model.commitment in chosen for model in held)
     print(f"{counted} of {students} entries are on chain, and stored by the relayer")
 

@@ -26,15 +26,16 @@ class Announcements:
 
     def __init__(self, context: Context, subscriptions: Subscriptions, takedowns: Takedowns) -> None:
         self._context = context
+        self._tables = context.tables
         self._subscriptions = subscriptions
         self._takedowns = takedowns
         self._scanned = BoundedDict[ProjectId, tuple[int, list[MetadataVersion]]](MAX_CACHED)
         self._edits = BoundedDict[bytes, None](MAX_CACHED)  # transactions that announced nothing
 
     async def step(self) -> None:
-        running = (one for one in self._context.database.list_open() if not self._takedowns.is_listed(one))
+        running = (one for one in self._tables.competitions.list_open() if not self._takedowns.is_listed(one))
         await self._context.attend(
-            [one for one in running if self._subscriptions.list_waiting(one, KIND)], self._follow
+            [one for one in running if self._tables.subscriptions.list_waiting(one, KIND)], self._follow
         )
 
     async def _follow(self, snapshot: Snapshot) -> None:
@@ -55,8 +56,10 @@ class Announcements:
 
     async def _forward(self, project_id: ProjectId, previous: Cid, version: MetadataVersion) -> None:
         kind = f"{KIND} {version.transaction_hash.hex()}"
-        waiting = self._subscriptions.list_waiting(project_id, kind)
-        if not waiting or self._count_others(project_id, version.time, kind) >= MAX_PER_DAY:
+        waiting = self._tables.subscriptions.list_waiting(project_id, kind)
+        if not waiting:
+            return
+        if self._tables.subscriptions.count_other_announcements(project_id, kind, version.time) >= MAX_PER_DAY:
             return
         text = await fetch_announcement(self._context.chain.artefacts, self._takedowns.denylist, previous, version.cid)
         if not text:
@@ -72,11 +75,3 @@ class Announcements:
         with self._context.database.transaction():
             for account in waiting:
                 self._subscriptions.enqueue(account, project_id, kind, data | {"account": f"0x{account.hex()}"})
-
-    def _count_others(self, project_id: ProjectId, time: int, kind: str) -> int:
-        """Count the other forwarded announcements of the same UTC day."""
-        query = (
-            "SELECT count(DISTINCT kind) FROM outbox WHERE project = ? AND kind != ?"
-            " AND json_extract(data, '$.time') / ? = ?"
-        )
-        return int(self._context.database.read_value(query, project_id, kind, DAY, time // DAY))

@@ -3,13 +3,13 @@
 import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass, field
-from sqlite3 import Row
 from typing import Final
 
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context
 from services.relayer.counting import Counting
 from services.relayer.revocations import fetch_revoked
+from services.relayer.tables.leaderboards import Upload
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import Address, ProjectId
 
@@ -28,29 +28,27 @@ class _Reading:
 
 
 class BoardRows:
-    """Writes the table `board`, and deletes the predictions that cannot appear in it."""
+    """Chooses each account's row, and deletes the predictions that cannot appear in it."""
 
     def __init__(self, context: Context, counting: Counting) -> None:
         self._context = context
         self._chain = context.chain
         self._database = context.database
+        self._tables = context.tables
         self._counting = counting
         self._readings = BoundedDict[ProjectId, _Reading](MAX_CACHED)
 
     async def update(self, snapshot: Snapshot, account: Address) -> None:
         """Update an account's row after one of its requests."""
-        if self._list_uploads(snapshot.project_id, account):
+        if self._tables.leaderboards.list_uploads(snapshot.project_id, account):
             self._get_reading(snapshot).active[account] = snapshot.block
             await self._update_rows(snapshot, [account])
 
     async def update_all(self, snapshot: Snapshot) -> None:
         """Update the rows that may have changed without a request, as by a choice on chain."""
-        reading, read = self._get_reading(snapshot), self._database.read
-        query = "SELECT account FROM choices WHERE project = ? AND check_at_block IS NOT NULL"
-        reading.active |= {row[0]: snapshot.block for row in read(query, snapshot.project_id)}
-        accounts = [
-            row[0] for row in read("SELECT DISTINCT account FROM uploads WHERE project = ?", snapshot.project_id)
-        ]
+        reading, unconfirmed = self._get_reading(snapshot), self._tables.choices.list_unconfirmed(snapshot.project_id)
+        reading.active |= {one.request.account: snapshot.block for one in unconfirmed}
+        accounts = self._tables.leaderboards.count_uploads(snapshot.project_id).keys()
         now = snapshot.phase, 0 if snapshot.phase.is_over else snapshot.block // ROUND_BLOCKS
         await self._update_rows(snapshot, [one for one in accounts if reading.round != now or one in reading.active])
         reading.round = now
@@ -61,7 +59,7 @@ class BoardRows:
         return reading
 
     async def _update_rows(self, snapshot: Snapshot, accounts: list[Address]) -> None:
-        project_id, is_invited = snapshot.project_id, snapshot.competition.slots
+        project_id, is_invited = snapshot.project_id, snapshot.competition.is_by_invitation
         for account in accounts:
             choice = await self._chain.holdout.fetch_choice(project_id, account) if is_invited else None
             chosen = choice.commitments if choice else None
@@ -74,38 +72,29 @@ class BoardRows:
     def _update_row(self, project_id: ProjectId, account: Address, chosen: Collection[bytes] | None) -> None:
         key = project_id, account
         uploads, links, stored = (
-            self._list_uploads(*key),
+            self._tables.leaderboards.list_uploads(*key),
             self._counting.list_links(*key),
             self._counting.list_stored(*key),
         )
         counting = {file for one, file in links.items() if stored.get(one, True) and (chosen is None or one in chosen)}
-        if chosen is None or chosen:  # clients of 0.4.0 never say which entry their predictions belong to
-            counting |= {row["file_hash"] for row in uploads} - set(links.values())
-        self._show_best(*key, [row for row in uploads if row["file_hash"] in counting])
+        can_count = chosen is None or len(chosen) > 0  # without invitations, there is no choice
+        if can_count:  # clients of 0.4.0 never say which entry their predictions belong to
+            counting |= {row.file_hash for row in uploads} - set(links.values())
+        self._show_best(*key, [row for row in uploads if row.file_hash in counting])
         needed = {file for one, file in links.items() if stored.get(one) or one in (chosen or ())}
-        needed.add(self.find_file_hash(*key))
+        needed.add(self._tables.leaderboards.find_file_hash(*key))
         for row in uploads[:-SPARE_FILES]:
-            if row["signature"] and row["file_hash"] not in needed:
-                self._database.delete_file(project_id, name_predictions(account, row["file_hash"]))
-                self._database.write("UPDATE uploads SET signature = NULL WHERE rowid = ?", row["rowid"])
+            if row.signature and row.file_hash not in needed:
+                self._database.delete_file(project_id, name_predictions(account, row.file_hash))
+                self._tables.leaderboards.mark_deleted(*key, row.file_hash)
 
-    def _show_best(self, project_id: ProjectId, account: Address, counting: list[Row]) -> None:
+    def _show_best(self, project_id: ProjectId, account: Address, counting: list[Upload]) -> None:
         """Write an account's row. Anybody must be able to recompute it, so it needs predictions whose file is kept."""
-        best = max((row for row in counting if row["signature"]), key=lambda row: row["score"], default=None)
-        if best and best["file_hash"] != self.find_file_hash(project_id, account):
-            values = (best[name] for name in ("score", "time", "file_hash", "signature"))
-            self._database.write("INSERT OR REPLACE INTO board VALUES (?, ?, ?, ?, ?, ?)", project_id, account, *values)
+        best = max((row for row in counting if row.signature), key=lambda row: row.score, default=None)
+        if best and best.file_hash != self._tables.leaderboards.find_file_hash(project_id, account):
+            self._tables.leaderboards.save_row(project_id, account, best)
         elif not counting:  # otherwise the row stays, because release 0.5.0 has kept no other file
-            self._database.write("DELETE FROM board WHERE project = ? AND account = ?", project_id, account)
-
-    def find_file_hash(self, project_id: ProjectId, account: Address) -> bytes:
-        """Return the hash of the predictions in an account's row, which is empty if it has none."""
-        query = "SELECT file_hash FROM board WHERE project = ? AND account = ?"
-        return self._database.read_value(query, project_id, account) or b""
-
-    def _list_uploads(self, project_id: ProjectId, account: Address) -> list[Row]:
-        query = "SELECT rowid, * FROM uploads WHERE project = ? AND account = ? ORDER BY rowid"
-        return self._database.read(query, project_id, account)
+            self._tables.leaderboards.delete_row(project_id, account)
 
 
 def name_predictions(account: Address, file_hash: bytes) -> str:

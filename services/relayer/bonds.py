@@ -6,54 +6,36 @@ Everything else is derived from the chain, so that neither a reorg nor a crash c
 
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
-from sqlite3 import Row
-from typing import Final
+from dataclasses import replace
+from typing import Final, NamedTuple
 
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.model import ACCEPTING
 from services.relayer.policy import Purpose, compute_essential_cost, compute_gas_reserve
+from services.relayer.tables.ledger import Loan
 from services.relayer.wallet import DAY, Funds
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.competition import Claim, ClaimStatus
 from zarathustra.core.errors import Retry
 from zarathustra.core.gas_costs import CLAIM, FOREIGN_GAS_CAP, RELAYER_DUTIES, GasUse
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, ProjectId, Wei
+from zarathustra.core.types import Address, Wei
 
 LOSS_SECONDS: Final = 30 * DAY  # a loss counts against the limit for this long, so an exploit cannot simply repeat
-AMOUNTS: Final = ("reserved", "staked", "lost", "fees")
 FROM_RESERVE: Final = (Purpose.PRIZE, Purpose.DUTY)
 TOO_LARGE: Final = "this competition's bond is too large for the relayer"
+NO_BOND_LEFT: Final = "the relayer has no bond left for this competition"
 AT_LIMIT: Final = "the relayer has reached its limit of bonds at risk"
 SHORT_OF_GAS: Final = "the relayer has too little ETH for gas"
 UNCOVERED: Final = "the relayer's balance does not cover the bond"
 
 
-@dataclass(frozen=True)
-class Loan:
-    """The relayer's money in one competition: a row of the table `loans`.
+class Limit(NamedTuple):
+    """The amount that one limit leaves for bonds, and the explanation for an entrant once it is reached."""
 
-    Attributes:
-        reserved: The bonds that are promised, being sent, or `staked` on chain.
-        fees: The cost of extending claims, which never comes back. The latest was paid during the task `extended_in`.
-        claims_sent: The number of claims and moves, the latest of them at the chain's time `claimed_at`.
-        ended_at: When nothing was reserved any more.
-        promised_gas: The gas of its duties when the first bond was reserved, or 0 if that is unknown.
-    """
-
-    project: ProjectId
-    token: Address
-    reserved: int = 0
-    staked: int = 0
-    lost: int = 0
-    fees: int = 0
-    extended_in: str = ""
-    claims_sent: int = 0
-    claimed_at: int = 0
-    ended_at: int | None = None
-    promised_gas: int = 0
+    amount: int
+    explanation: str
 
 
 def derive_loan(known: Loan, own: Collection[Claim], bond: Wei, *, may_claim: bool) -> Loan:
@@ -64,24 +46,22 @@ def derive_loan(known: Loan, own: Collection[Claim], bond: Wei, *, may_claim: bo
 
 
 class Bonds:
-    """Reads and writes the table `loans`, and knows whether the relayer can promise another bond."""
+    """Keeps the loans up to date, and knows whether the relayer can promise another bond."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._database = context.database
+        self._tables = context.tables
         self._terms = context.chain.terms
         self._wallet = context.wallet
         self._pending_cost = 0
         self._lost = context.runtime.metrics.counter("bonds_lost", "Bonds that were forfeited")
 
     def get_loan(self, snapshot: Snapshot) -> Loan:
-        row = self._database.read_row("SELECT * FROM loans WHERE project = ?", snapshot.project_id)
-        return Loan(snapshot.project_id, snapshot.params.token) if row is None else _parse_loan(row)
+        return self._tables.ledger.find_loan(snapshot.project_id) or Loan(snapshot.project_id, snapshot.params.token)
 
     def save(self, loan: Loan) -> None:
         loan = replace(loan, ended_at=None if loan.reserved else loan.ended_at or self._context.now)
-        values = (str(value) if name in AMOUNTS else value for name, value in vars(loan).items())
-        self._database.write("INSERT OR REPLACE INTO loans VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", *values)
+        self._tables.ledger.save_loan(loan)
 
     def reconcile(self, snapshot: Snapshot) -> None:
         """Bring a competition's loan in line with the chain."""
@@ -137,9 +117,8 @@ class Bonds:
         They leave even their own competition's reserve alone, because no entry is paid without it.
         """
         loans = [one for one in self._list_recent() if one.reserved]
-        if (gas := self._compute_unreserved(funds, loans) // max(1, funds.price)) < funds.schedule.compute_gas(
-            *minimum
-        ):
+        gas = self._compute_unreserved(funds, loans) // max(1, funds.price)
+        if gas < funds.schedule.compute_gas(*minimum):
             raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is reserved for claims")
         return gas
 
@@ -196,7 +175,7 @@ class Bonds:
         """Return why the relayer cannot promise a competition its first bond, or an empty string if it can or has."""
         if (objection := self.find_objection(snapshot)) or not snapshot.has_prize or self.get_loan(snapshot).reserved:
             return objection
-        if self._wallet.is_over_budget and not self._database.sum_payments(snapshot.project_id):
+        if self._wallet.is_over_budget and not self._tables.ledger.sum_payments(snapshot.project_id).amount:
             return "the relayer has used up its gas for today"
         shortage = await self.find_shortage(snapshot.params.token, snapshot.params.bond)
         return "" if self.get_loan(snapshot).reserved else shortage  # a concurrent request may have reserved it
@@ -207,8 +186,9 @@ class Bonds:
         is_new = snapshot.has_prize and not self.get_loan(snapshot).reserved
         gas = (await self._wallet.fetch_funds()).schedule.compute_gas(RELAYER_DUTIES) if is_new else 0
         refusal, loan = await self.find_refusal(snapshot), self.get_loan(snapshot)
-        if not refusal and not loan.reserved and snapshot.has_prize and snapshot.phase in ACCEPTING:
-            self._database.track(snapshot.project_id)
+        needs_first_bond = snapshot.has_prize and snapshot.phase in ACCEPTING and not loan.reserved
+        if needs_first_bond and not refusal:
+            self._tables.competitions.track(snapshot.project_id)
             self.save(replace(loan, reserved=snapshot.params.bond, promised_gas=gas))
         return refusal
 
@@ -225,24 +205,27 @@ class Bonds:
         token, bond = snapshot.params.token, snapshot.params.bond
         funds, balance = await self._wallet.fetch_funds(), await self._wallet.fetch_balance(token)
         self.reconcile(snapshot)
-        loan, allowed = self.get_loan(snapshot), self._terms.count_bonds(token, snapshot.params.max_reward, bond)
-        further, limit = min(
-            (allowed * bond - loan.reserved, "the relayer has no bond left for this competition"),
-            (self._terms.get_max_bonds(token) - self.compute_exposure(token), AT_LIMIT),
-            (self.compute_spare_ether(funds) if token == COIN else balance - self._sum_promised(token), UNCOVERED),
+        loan, limit = self.get_loan(snapshot), self._find_tightest_limit(snapshot, funds, balance)
+        unstaked = loan.reserved - loan.staked  # already promised to this competition, so no limit applies to it
+        available = unstaked + max(0, limit.amount)
+        if balance < available:
+            return balance // max(1, bond), UNCOVERED
+        return available // max(1, bond), limit.explanation
+
+    def _find_tightest_limit(self, snapshot: Snapshot, funds: Funds, balance: int) -> Limit:
+        """Return the limit that leaves the least for further reservations. `balance` is in the competition's token."""
+        token, bond = snapshot.params.token, snapshot.params.bond
+        max_loan = self._terms.count_bonds(token, snapshot.params.max_reward, bond) * bond
+        unpromised = self.compute_spare_ether(funds) if token == COIN else balance - self._sum_promised(token)
+        limits = (
+            Limit(max_loan - self.get_loan(snapshot).reserved, NO_BOND_LEFT),
+            Limit(self._terms.get_max_bonds(token) - self.compute_exposure(token), AT_LIMIT),
+            Limit(unpromised, UNCOVERED),
         )
-        amount, limit = min((loan.reserved - loan.staked + max(0, further), limit), (balance, UNCOVERED))
-        return amount // max(1, bond), limit
+        return min(limits, key=lambda limit: limit.amount)
 
     def _sum_promised(self, token: Address) -> int:
         return sum(one.reserved - one.staked for one in self._list_recent() if one.token == token)
 
     def _list_recent(self) -> list[Loan]:
-        query = "SELECT * FROM loans WHERE ended_at IS NULL OR ended_at > ?"
-        return [_parse_loan(row) for row in self._database.read(query, self._context.now - LOSS_SECONDS)]
-
-
-def _parse_loan(row: Row) -> Loan:
-    values = dict(row)
-    values.update((name, int(row[name])) for name in AMOUNTS)
-    return Loan(**values)
+        return self._tables.ledger.list_loans_since(self._context.now - LOSS_SECONDS)

@@ -11,8 +11,7 @@ from typing import Final
 
 from services.relayer.competitions import DOWNLOAD_SECONDS, MAX_CACHED, Snapshot
 from services.relayer.context import Context
-from services.relayer.model import REPLACED, Model
-from services.relayer.models import UNSCORED
+from services.relayer.model import Model
 from services.relayer.policy import decline
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import ZarathustraError
@@ -30,11 +29,6 @@ BYTES_PER_SECOND: Final = 8 << 20  # to decrypt, hash and validate a model
 LATE_SHARE, RANKING_SHARE = 1 / 8, 1 / 24
 SHORT_QUEUE_SECONDS: Final = 300
 BASELINE_WAIT_SECONDS: Final = 5.0
-BOOKED: Final = """SELECT project, max(seconds) FROM (
-        SELECT project, sum(seconds) AS seconds FROM models WHERE is_early AND problem != ? AND project IN running
-        GROUP BY project
-        UNION ALL SELECT project, sum(reserved_seconds) FROM payments WHERE project IN running GROUP BY project
-    ) WHERE seconds GROUP BY project"""
 
 
 class Bookings:
@@ -43,13 +37,15 @@ class Bookings:
     def __init__(self, context: Context) -> None:
         self.capacity = int(context.settings.scoring_hours * 3_600)
         self._chain = context.chain
-        self._database = context.database
+        self._tables = context.tables
         self._baselines = BoundedDict[ProjectId, asyncio.Task[int]](MAX_CACHED)
         self._downloads = asyncio.Semaphore(2)
 
     def list_booked(self) -> dict[ProjectId, int]:
         """Return each running competition's seconds: those of its early models, or what its owner paid for if more."""
-        return {project: COMPETITION_SECONDS + seconds for project, seconds in self._database.read(BOOKED, REPLACED)}
+        early, paid = self._tables.models.sum_early_seconds(), self._tables.ledger.sum_reserved_seconds()
+        booked = {one: max(early.get(one, 0), paid.get(one, 0)) for one in sorted(early | paid)}
+        return {project: COMPETITION_SECONDS + seconds for project, seconds in booked.items() if seconds}
 
     def compute_limit(self, project_id: ProjectId | None) -> int:
         """Return the seconds that a competition's early models can have in all. None stands for a new one."""
@@ -63,11 +59,7 @@ class Bookings:
         if not model.seconds:
             return
         if model.is_early:
-            others = self._database.read_value(
-                "SELECT total(seconds) FROM models WHERE project = ? AND NOT (account = ? AND commitment IN (?, ?))"
-                " AND is_early AND problem != ?",
-                *(*model.key, (replaced or model).commitment, REPLACED),
-            )
+            others = self._tables.models.sum_other_early_seconds(model, replaced)
             has_time = others + model.seconds <= self.compute_limit(model.project)
         else:
             has_time = self._has_time_for_late(snapshot, model)
@@ -75,8 +67,7 @@ class Bookings:
             raise decline("the relayer's evaluator has no time left to score this entry before claims close")
 
     def _has_time_for_late(self, snapshot: Snapshot, model: Model) -> bool:
-        query = f"SELECT project, sum(seconds) FROM models WHERE project IN running AND NOT is_early AND {UNSCORED}"  # noqa: S608
-        queues: dict[ProjectId, int] = {row[0]: row[1] for row in self._database.read(f"{query} GROUP BY project")}
+        queues = self._tables.models.sum_late_seconds()
         own = queues.pop(model.project, 0) + model.seconds
         shared = own + sum(min(own, other) for other in queues.values())
         wait = shared * (1 + LATE_SHARE + RANKING_SHARE) / LATE_SHARE
@@ -87,7 +78,8 @@ class Bookings:
 
         A model whose work is unknown counts as the most expensive one that the project allows.
         """
-        if not snapshot.has_prize or 0 < snapshot.competition.claims_until <= snapshot.now:
+        are_claims_closed = snapshot.competition.is_released and snapshot.competition.claims_until <= snapshot.now
+        if not snapshot.has_prize or are_claims_closed:
             return 0
         spec = await self._chain.fetch_spec(snapshot)
         architecture, evaluator = spec.architecture, spec.evaluator

@@ -9,13 +9,13 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import Purpose
 from services.relayer.revocations import require_not_revoked
+from services.relayer.tables.choices import StoredChoice
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core import gas_costs
 from zarathustra.core.competition import NO_ADMISSION, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.relaying.codec import decode, encode
 from zarathustra.relaying.codes import Refusal
 from zarathustra.relaying.messages import ChoiceRequest, require_signer
 from zarathustra.relaying.responses import Entry, EntryState
@@ -33,24 +33,24 @@ class Choices:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._database = context.database
+        self._tables = context.tables
         self._holdout = context.chain.holdout
-
-    def find(self, project_id: ProjectId, account: Address) -> ChoiceRequest | None:
-        """Return an account's latest choice here, unless the contract has rejected it."""
-        query = "SELECT request FROM choices WHERE project = ? AND account = ? AND state != 'missed'"
-        text = self._database.read_value(query, project_id, account)
-        return None if text is None else decode(ChoiceRequest, text)
 
     async def validate(self, snapshot: Snapshot, request: ChoiceRequest) -> bool:
         """Return whether a choice needs a transaction. Raises Invalid if the contract would reject it."""
         project_id, account, choice = snapshot.project_id, request.account, request.choice
-        if not (slots := snapshot.competition.slots):
+        if not snapshot.competition.is_by_invitation:
             raise Invalid(Reason.BAD_ARGUMENT, "this competition is open to everyone, so all entries count")
-        if not 1 <= len(set(choice.commitments) - {bytes(32)}) == len(choice.commitments) <= slots:
+        count, slots = len(choice.commitments), snapshot.competition.slots
+        are_distinct = len(set(choice.commitments) - {bytes(32)}) == count
+        if not (are_distinct and 1 <= count <= slots):
             raise Invalid(Reason.BAD_ARGUMENT, f"choose between 1 and {slots} different entries")
         require_signer(account, self._context.digests.choice(project_id, choice), request.signature)
         await require_not_revoked(self._context, snapshot, account, request.code)
-        current, known = await self._holdout.fetch_choice(project_id, account), self.find(project_id, account)
+        current, known = (
+            await self._holdout.fetch_choice(project_id, account),
+            self._tables.choices.find_accepted(project_id, account),
+        )
         latest = known.choice if known and known.choice.sequence > current.sequence else current
         if choice == latest:
             return False
@@ -77,38 +77,37 @@ class Choices:
         the write, or any number of accounts could store models with one code.
         """
         if request.admission:
-            query = "SELECT request FROM choices WHERE project = ? AND account != ? AND check_at_block IS NOT NULL"
-            others = (decode(ChoiceRequest, row[0]) for row in self._database.read(query, project_id, request.account))
+            unconfirmed = (one.request for one in self._tables.choices.list_unconfirmed(project_id))
+            others = (one for one in unconfirmed if one.account != request.account)
             if any(one.admission and one.admission.code == request.admission.code for one in others):
                 raise Invalid(Reason.BAD_ARGUMENT, CODE_USED)
-        if known := self.find(project_id, request.account):
+        if known := self._tables.choices.find_accepted(project_id, request.account):
             if known.choice.sequence >= request.choice.sequence:
                 return
             request = replace(request, code=known.code or request.code)
         with self._database.transaction():
-            self._database.track(project_id)
-            values = project_id, request.account, encode(request), EntryState.QUEUED
-            self._database.write("INSERT OR REPLACE INTO choices VALUES (?, ?, ?, ?, '', 0)", *values)
+            self._tables.competitions.track(project_id)
+            self._tables.choices.enqueue(project_id, request)
 
     async def list_entries(self, snapshot: Snapshot, account: Address) -> list[Entry]:
         """Return the entries that count on chain, and those of a later choice that is queued or has failed."""
         current = await self._holdout.fetch_choice(snapshot.project_id, account)
         entries = [Entry(one, EntryState.REGISTERED) for one in current.commitments]
-        query = "SELECT request, state, detail FROM choices WHERE project = ? AND account = ?"
-        for text, stored, detail in self._database.read(query, snapshot.project_id, account):
-            if (choice := decode(ChoiceRequest, text).choice).sequence > current.sequence:
-                state = EntryState.MISSED if stored == EntryState.MISSED else EntryState.QUEUED
-                entries += [Entry(one, state, detail) for one in choice.commitments if one not in current.commitments]
+        stored = self._tables.choices.find(snapshot.project_id, account)
+        if stored and stored.request.choice.sequence > current.sequence:
+            state = EntryState.MISSED if stored.state is EntryState.MISSED else EntryState.QUEUED
+            added = (one for one in stored.request.choice.commitments if one not in current.commitments)
+            entries += [Entry(one, state, stored.detail) for one in added]
         return entries
 
     async def fetch_chosen(self, snapshot: Snapshot, account: Address) -> set[bytes]:
         """Return an invited account's commitments that count, or are about to. It is empty in an open competition."""
-        entries = await self.list_entries(snapshot, account) if snapshot.competition.slots else []
+        entries = await self.list_entries(snapshot, account) if snapshot.competition.is_by_invitation else []
         return {entry.commitment for entry in entries if entry.state is not EntryState.MISSED}
 
     async def send_queued(self, snapshot: Snapshot, bonds: Bonds) -> None:
         """Send a competition's oldest choices together, so that they share a block."""
-        if not (queued := self._list_watched(snapshot, EntryState.QUEUED)[:CHOICES_PER_ROUND]):
+        if not (queued := self._list_unconfirmed(snapshot, EntryState.QUEUED)[:CHOICES_PER_ROUND]):
             return
         wallet = self._context.wallet
         funds = await wallet.fetch_funds()
@@ -117,8 +116,8 @@ class Choices:
             queued = queued[: gas // funds.schedule.compute_gas(gas_costs.FIRST_CHOICE)]
         cost = funds.compute_cost(gas_costs.FIRST_CHOICE)
         sending = [
-            self._deliver(snapshot, request, wallet.choose_purpose(snapshot.project_id, count * cost))
-            for count, (request, _) in enumerate(queued, 1)
+            self._deliver(snapshot, one.request, wallet.choose_purpose(snapshot.project_id, count * cost))
+            for count, one in enumerate(queued, 1)
         ]
         with bonds.spending(len(queued) * cost):
             errors = await asyncio.gather(*sending, return_exceptions=True)  # none may outlive the round
@@ -129,33 +128,23 @@ class Choices:
     async def _deliver(self, snapshot: Snapshot, request: ChoiceRequest, purpose: Purpose) -> None:
         is_on_chain = await self._is_on_chain(snapshot, request)
         if not is_on_chain and (failure := await self._send(snapshot, request, purpose)):
-            self._set_state(snapshot, request, EntryState.MISSED, None, failure)
+            self._tables.choices.set_state(snapshot.project_id, request, EntryState.MISSED, None, failure)
         else:
             block = (await self._context.chain.fetch_head()).number
-            self._set_state(snapshot, request, EntryState.REGISTERED, block + CONFIRMATIONS)
+            self._tables.choices.set_state(snapshot.project_id, request, EntryState.REGISTERED, block + CONFIRMATIONS)
 
     async def requeue_removed(self, snapshot: Snapshot) -> None:
         """Queue the recent choices that a reorg has removed."""
-        recent = self._list_watched(snapshot, EntryState.REGISTERED)
-        found = await asyncio.gather(*(self._is_on_chain(snapshot, request) for request, _ in recent))
-        for (request, check_at), is_on_chain in zip(recent, found, strict=True):
+        recent = self._list_unconfirmed(snapshot, EntryState.REGISTERED)
+        found = await asyncio.gather(*(self._is_on_chain(snapshot, one.request) for one in recent))
+        for one, is_on_chain in zip(recent, found, strict=True):
             if not is_on_chain:
-                self._set_state(snapshot, request, EntryState.QUEUED, 0)
-            elif check_at <= snapshot.block:
-                self._set_state(snapshot, request, EntryState.REGISTERED, None)
+                self._tables.choices.set_state(snapshot.project_id, one.request, EntryState.QUEUED, 0)
+            elif (one.check_at_block or 0) <= snapshot.block:
+                self._tables.choices.set_state(snapshot.project_id, one.request, EntryState.REGISTERED, None)
 
-    def _list_watched(self, snapshot: Snapshot, state: EntryState) -> list[tuple[ChoiceRequest, int]]:
-        query = "SELECT * FROM choices WHERE project = ? AND state = ? AND check_at_block IS NOT NULL ORDER BY rowid"
-        rows = self._database.read(query, snapshot.project_id, state)
-        return [(decode(ChoiceRequest, row["request"]), row["check_at_block"]) for row in rows]
-
-    def _set_state(
-        self, snapshot: Snapshot, request: ChoiceRequest, state: EntryState, check_at: int | None, detail: str = ""
-    ) -> None:
-        """Record a choice's progress, unless a later one has replaced it meanwhile."""
-        if self.find(snapshot.project_id, request.account) == request:
-            statement = "UPDATE choices SET state = ?, check_at_block = ?, detail = ? WHERE project = ? AND account = ?"
-            self._database.write(statement, state, check_at, detail, snapshot.project_id, request.account)
+    def _list_unconfirmed(self, snapshot: Snapshot, state: EntryState) -> list[StoredChoice]:
+        return [one for one in self._tables.choices.list_unconfirmed(snapshot.project_id) if one.state is state]
 
     async def _is_on_chain(self, snapshot: Snapshot, request: ChoiceRequest) -> bool:
         current = await self._holdout.fetch_choice(snapshot.project_id, request.account)

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final
 
 from services.relayer.competitions import Competitions, Snapshot
@@ -11,6 +12,7 @@ from services.relayer.database import Database
 from services.relayer.policy import Purpose, decline
 from services.relayer.rounds import Rounds
 from services.relayer.settings import Settings
+from services.relayer.tables.catalog import Tables
 from services.relayer.wallet import DAY, Wallet
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Claim, Phase
@@ -43,6 +45,10 @@ class Context:
     wallet: Wallet
     rounds: Rounds
 
+    @cached_property
+    def tables(self) -> Tables:
+        return Tables(self.database)
+
     @property
     def digests(self) -> Digests:
         return Digests(self.chain.deployment, self.wallet.address)
@@ -58,7 +64,7 @@ class Context:
         Paid ones outlast its settings. In others, new settings only stop new entries, and so lapse at the deadline.
         """
         is_bound = snapshot.phase is not Phase.REGISTRATION and self._has_accepted(snapshot)
-        if is_bound or self.database.sum_payments(snapshot.project_id):
+        if is_bound or self.tables.ledger.sum_payments(snapshot.project_id).amount:
             return ""
         if not snapshot.has_prize and self.chain.terms.has_min_prize:
             return "the relayer serves a competition without a prize only if its host pays"
@@ -69,11 +75,8 @@ class Context:
         return not self.find_objection(snapshot) or self._has_accepted(snapshot)
 
     def _has_accepted(self, snapshot: Snapshot) -> bool:
-        query = (
-            "SELECT 1 FROM models WHERE project = ?1 UNION ALL SELECT 1 FROM entries WHERE project = ?1"
-            " UNION ALL SELECT 1 FROM choices WHERE project = ?1 LIMIT 1"
-        )
-        return self.database.read_row(query, snapshot.project_id) is not None
+        tables = self.tables.models, self.tables.entries, self.tables.choices
+        return any(table.has_any(snapshot.project_id) for table in tables)
 
     async def require_consent(self, snapshot: Snapshot, account: Address, digest: Digest, signature: bytes) -> None:
         """Raise Invalid(RELAYER_DECLINED) if the contract would not take a smart account's signature."""
@@ -104,11 +107,11 @@ class Context:
         if not projects:
             return
         current = self.rounds.current
-        slots, head = asyncio.Semaphore(MAX_CONCURRENT), await self.chain.fetch_head()
+        semaphore, head = asyncio.Semaphore(MAX_CONCURRENT), await self.chain.fetch_head()
 
         async def run(project_id: ProjectId) -> None:
             try:
-                async with slots:
+                async with semaphore:
                     current.watch(snapshot := await self.chain.fetch(project_id, head))
                     await step(snapshot)
             except ZarathustraError as error:

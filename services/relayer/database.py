@@ -9,13 +9,14 @@ from typing import Any, Final
 
 from services.relayer.policy import Usage, compute_room, decline
 from services.relayer.reservations import Reservations
-from services.relayer.schema import REWORD_PROBLEMS, SCHEMA, UPGRADES, VERSION
+from services.relayer.schema import VERSION, upgrade
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, ProjectId, Wei
+from zarathustra.core.types import ProjectId
 from zarathustra.system.sqlite_errors import translate_sqlite_full_errors
 
 FILE_NAME: Final = "relayer.sqlite"
+LABELS: Final = "labels"  # the name of a leaderboard's file
 SPARE_BYTES: Final = 512 << 20  # of the disk, for the journal and for uploads in progress
 
 
@@ -49,25 +50,9 @@ class Database:
         if version and self.read_value("SELECT value FROM identity") not in (None, identity):
             self.close()
             raise Invalid(Reason.BAD_SETTING, "the database in DATA_DIR belongs to another key or network")
-        script = UPGRADES.get(version, SCHEMA) + REWORD_PROBLEMS
         with self._connection:
-            self._connection.executescript(f"BEGIN; {script} PRAGMA user_version = {VERSION};")
-            if version == 1:
-                self._convert_bonds()
+            upgrade(self._connection, version)
             self.write("INSERT INTO identity SELECT ? WHERE NOT EXISTS (SELECT 1 FROM identity)", identity)
-
-    def _convert_bonds(self) -> None:
-        """Merge version 1's rows for single bonds into one loan for each competition."""
-        for project_id, token, ended_at in self.read("SELECT project, token, max(ended_at) FROM bonds GROUP BY 1"):
-            bonds = self.read("SELECT * FROM bonds WHERE project = ?", project_id)
-            reserved, staked, lost = (
-                sum(int(one["amount"]) for one in bonds if one["state"] in states)
-                for states in (("sending", "abandoned", "paid"), ("paid",), ("lost",))
-            )
-            amounts = map(str, (reserved, staked, lost, sum(int(one["fees"]) for one in bonds)))
-            values = project_id, token, *amounts, None if reserved else ended_at
-            self.write("INSERT INTO loans VALUES (?, ?, ?, ?, ?, ?, '', 0, 0, ?, 2500000)", *values)
-        self.write("DROP TABLE bonds")
 
     def close(self) -> None:
         self._connection.close()
@@ -88,6 +73,16 @@ class Database:
         row = self.read_row(query, *values)
         return None if row is None else row[0]
 
+    def read_column(self, query: str, *values: object) -> list[Any]:
+        return [row[0] for row in self.read(query, *values)]
+
+    def read_pairs(self, query: str, *values: object) -> dict[Any, Any]:
+        """Return a mapping from the first column to the second."""
+        return {row[0]: row[1] for row in self.read(query, *values)}
+
+    def has_row(self, query: str, *values: object) -> bool:
+        return bool(self.read_value(f"SELECT EXISTS ({query})", *values))
+
     def write(self, statement: str, *values: object) -> None:
         with translate_sqlite_full_errors(FILE_NAME):
             self._connection.execute(statement, values)
@@ -99,25 +94,6 @@ class Database:
             self._connection.execute("BEGIN")
             yield
 
-    # ---- queries that several jobs share
-
-    def track(self, project_id: ProjectId) -> None:
-        """Have the background jobs follow a competition."""
-        self.write("INSERT OR IGNORE INTO competitions (project) VALUES (?)", project_id)
-
-    def postpone_closing(self, project_id: ProjectId, block: int) -> None:
-        """Restart a finished competition's wait for reorgs, which could undo a late refund or transfer."""
-        self.write("UPDATE competitions SET over_at_block = ? WHERE project = ? AND NOT is_closed", block, project_id)
-
-    def list_open(self) -> list[ProjectId]:
-        return [row[0] for row in self.read("SELECT project FROM competitions WHERE NOT is_closed")]
-
-    def is_entrant(self, account: Address) -> bool:
-        return self.read_row("SELECT 1 FROM entrants WHERE account = ?", account) is not None
-
-    def sum_payments(self, project_id: ProjectId) -> Wei:
-        return Wei(sum(int(row[0]) for row in self.read("SELECT amount FROM payments WHERE project = ?", project_id)))
-
     # ---- files
 
     def validate_room(self, project_id: ProjectId, size: int, *, is_claim: bool) -> None:
@@ -127,11 +103,7 @@ class Database:
 
     def measure_room(self, project_id: ProjectId | None, *, is_claim: bool = False) -> int:
         """Return how many more bytes a competition can store. None stands for a new one."""
-        rows = self.read(
-            "SELECT project, sum(size), sum(reserved) FROM (SELECT project, sum(size) AS size, 0 AS reserved FROM files"
-            " GROUP BY project UNION ALL SELECT project, 0, reserved_bytes FROM payments"
-            " JOIN competitions USING (project) WHERE NOT is_closed) GROUP BY project"
-        )
+        rows = self.read("SELECT project, sum(stored), sum(reserved) FROM storage GROUP BY project")
         usages = {project: Usage(stored, reserved) for project, stored, reserved in rows}
         reusable = self.read_value("PRAGMA freelist_count") * self.read_value("PRAGMA page_size")
         free = shutil.disk_usage(self._folder).free + reusable - (0 if is_claim else SPARE_BYTES)
@@ -161,3 +133,18 @@ class Database:
 
     def delete_file(self, project_id: ProjectId, name: str) -> None:
         self.write("DELETE FROM files WHERE project = ? AND name = ?", project_id, name)
+
+    def delete_leaderboard_files(self, project_id: ProjectId) -> None:
+        self.write(
+            "DELETE FROM files WHERE project = ? AND (name = ? OR name LIKE 'predictions/%')", project_id, LABELS
+        )
+
+    def delete_files_except_models(self, project_id: ProjectId) -> None:
+        self.write("DELETE FROM files WHERE project = ? AND name NOT LIKE 'models/%'", project_id)
+
+
+class Queries:
+    """The base class of the queries in `services.relayer.tables`."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database

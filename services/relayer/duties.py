@@ -14,8 +14,8 @@ from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.model import Model
-from services.relayer.models import Models
 from services.relayer.policy import Purpose
+from services.relayer.tables.models import Models
 from services.relayer.withdrawals import Withdrawals
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.stored import StoredSubmission
@@ -56,7 +56,7 @@ class Duties:
         overdue.set_function(lambda: len(self._overdue))
 
     async def step(self) -> None:
-        await self._context.attend(self._context.database.list_open(), self._serve_claims)
+        await self._context.attend(self._context.tables.competitions.list_open(), self._serve_claims)
 
     async def _serve_claims(self, snapshot: Snapshot) -> None:
         if snapshot.phase is not Phase.TURN:

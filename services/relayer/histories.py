@@ -6,40 +6,27 @@ They repeat the rounded scores that uploads were answered with, so they disclose
 import asyncio
 from collections.abc import Iterable
 from dataclasses import replace
-from sqlite3 import Row
 from typing import Final
 
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.counting import Counting
 from services.relayer.leaderboards import UPLOADS_PER_ROW
-from services.relayer.models import Models
 from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
 from services.relayer.revisions import Revision, replacing
+from services.relayer.tables.models import Models
+from services.relayer.tables.notes import Note
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.relaying.codec import decode, encode
+from zarathustra.relaying.codec import encode
 from zarathustra.relaying.history import MAX_ENTRIES
 from zarathustra.relaying.messages import MAX_COMMITMENTS, NoteRequest, require_signer, validate_note
 from zarathustra.relaying.responses import Entered, HistoryRow
 
 PAIRING_SECONDS: Final = 900  # from a registration to its predictions
 MAX_LISTED_BYTES: Final = 6 << 20  # about 10,000 entries; a portal accepts 8 MiB
-BY_ACTIVITY: Final = """SELECT account FROM (
-    SELECT account, time FROM uploads WHERE project = ?1 UNION ALL SELECT account, time FROM notes WHERE project = ?1
-    UNION ALL SELECT account, stored_at FROM models WHERE project = ?1
-    UNION ALL SELECT account, queued_at FROM entries WHERE project = ?1) GROUP BY account ORDER BY max(time) DESC"""
-FIRST_SEEN: Final = """SELECT commitment, CAST(min(time) AS INTEGER) FROM (
-    SELECT project, account, commitment, time, rowid AS position FROM links
-    UNION ALL SELECT project, account, commitment, time, rowid FROM notes
-    UNION ALL SELECT project, account, commitment, queued_at, rowid FROM entries
-    UNION ALL SELECT project, account, commitment, stored_at, rowid FROM models WHERE stored_at
-    ) WHERE project = ? AND account = ? GROUP BY commitment ORDER BY 2, position"""
-ENTERED: Final = """SELECT project FROM competitions AS known
-    WHERE EXISTS (SELECT 1 FROM notes WHERE project = known.project AND account = ?1)
-    OR project IN (SELECT project FROM entrants WHERE account = ?1) ORDER BY project"""
 
 
 class Histories:
@@ -48,7 +35,7 @@ class Histories:
     def __init__(self, context: Context, registrations: Registrations, models: Models, counting: Counting) -> None:
         self._counting = counting
         self._context = context
-        self._database = context.database
+        self._tables = context.tables
         self._registrations = registrations
         self._models = models
         self._quota = DailyQuota(context.settings.entries_per_client, "notes")
@@ -62,35 +49,28 @@ class Histories:
         signed = request.commitments, request.file_hash, request.text, request.time
         require_signer(account, self._context.digests.note(project_id, *signed), request.signature)
         self._context.require_served(snapshot)
-        if self._find_note(project_id, request) is None:
+        if self._tables.notes.find(project_id, account, request.commitments[0]) is None:
             await self._admit(snapshot, request)
-        known = self._find_note(project_id, request)
-        earlier = decode(NoteRequest, known["request"]) if known else request
-        file_hash = known["file_hash"] if known and not any(request.file_hash) else request.file_hash
-        values = file_hash, encode(request if request.text else earlier)
-        if known and values == (known["file_hash"], known["request"]):  # a replay must not use up the author's quota
+        known = self._tables.notes.find(project_id, account, request.commitments[0])
+        earlier = known.request if known else request
+        file_hash = known.file_hash if known and not any(request.file_hash) else request.file_hash
+        note = Note(file_hash, request if request.text else earlier)
+        if note == known:  # a replay must not use up the author's quota
             return
         revisions = Revision(earlier.text, earlier.time), Revision(request.text or earlier.text, request.time)
         with replacing(self._context, f"note {project_id} {account.hex()} {request.commitments[0].hex()}", *revisions):
             self._quota.take(snapshot.name_quota(account, client))
-            self._database.track(project_id)
-            self._database.write(
-                "INSERT INTO notes VALUES (?, ?, ?, ?, ?, ?)"
-                " ON CONFLICT (project, account, commitment) DO UPDATE SET file_hash = ?5, request = ?6",
-                *(project_id, account, request.commitments[0], self._context.now, *values),
-            )
-
-    def _find_note(self, project_id: ProjectId, request: NoteRequest) -> Row | None:
-        query = "SELECT * FROM notes WHERE (project, account, commitment) = (?, ?, ?)"
-        return self._database.read_row(query, project_id, request.account, request.commitments[0])
+            self._tables.competitions.track(project_id)
+            self._tables.notes.save(project_id, note, self._context.now)
 
     async def _admit(self, snapshot: Snapshot, request: NoteRequest) -> None:
         """Raise Invalid unless there is room, and the entry is registered, queued, or has predictions of its own."""
         key, commitment = (snapshot.project_id, request.account), request.commitments[0]
-        count = self._database.read_value("SELECT count(*) FROM notes WHERE project = ?", snapshot.project_id)
+        count = self._tables.notes.count(snapshot.project_id)
         if count >= UPLOADS_PER_ROW * self._context.settings.entries_per_competition:
             raise decline("the relayer takes no more notes in this competition")
-        uploaded, linked = ({row["file_hash"] for row in self._select(one, *key)} for one in ("uploads", "notes"))
+        uploaded = {one.file_hash for one in self._tables.leaderboards.list_uploads(*key)}
+        linked = set(self._tables.notes.list_file_hashes(*key).values())
         if request.file_hash in uploaded - linked or self._models.find(*key, commitment):
             return
         if any(one.commitment == commitment for one in await self._registrations.list_entries(snapshot, key[1])):
@@ -99,40 +79,37 @@ class Histories:
             raise Invalid(Reason.NOT_FOUND, "the account has not registered this entry")
 
     def list_projects(self, account: Address) -> Entered:
-        return Entered(tuple(row[0] for row in self._database.read(ENTERED, account)))
+        known, entered = self._tables.competitions.list_all(), self._tables.entrants.list_projects(account)
+        return Entered(tuple(one for one in known if one in entered or self._tables.notes.has_any(one, account)))
 
     def list_rows(self, project_id: ProjectId, account: Address) -> tuple[HistoryRow, ...]:
         """Return an account's latest entries, the oldest first. A private model has no score on the test set."""
         key, counting = (project_id, account), self._counting
-        models = self._models.select(project_id, "account = ? ORDER BY sequence", account)
+        models = self._models.list_of_account(*key)
         scores = {one.commitment: one.public_score for one in models} | counting.list_scores(*key)
         finals = {one.commitment: one.score for one in models if not one.is_private}
-        notes = {one["commitment"]: decode(NoteRequest, one["request"]) for one in self._select("notes", *key)}
+        notes = self._tables.notes.list_requests(*key)
         stored, picked, linked = counting.list_stored(*key), counting.list_picked(*key), counting.list_links(*key)
         rows = [
             HistoryRow(
                 account, one, time, scores.get(one), finals.get(one), notes.get(one), stored.get(one), one in picked
             )
-            for one, time in self._database.read(FIRST_SEEN, *key)
+            for one, time in self._tables.entrants.list_first_seen(*key).items()
         ]
-        loose = [one for one in self._select("uploads", *key) if one["file_hash"] not in linked.values()]
-        rows += [HistoryRow(account, None, one["time"], one["score"]) for one in loose]
+        loose = [one for one in self._tables.leaderboards.list_uploads(*key) if one.file_hash not in linked.values()]
+        rows += [HistoryRow(account, None, one.time, one.score) for one in loose]
         return tuple(pair_uploads(rows)[-MAX_ENTRIES:])
 
     async def list_recent_rows(self, project_id: ProjectId) -> tuple[HistoryRow, ...]:
         """Return the entries of all accounts, or of the most recently active ones that fit into a response."""
         rows, size = list[HistoryRow](), 0
-        for (account,) in self._database.read(BY_ACTIVITY, project_id):
+        for account in self._tables.entrants.list_by_activity(project_id):
             own = self.list_rows(project_id, account)
             if (size := size + len(encode(own))) > MAX_LISTED_BYTES:
                 break
             rows += own
             await asyncio.sleep(0)
         return tuple(rows)
-
-    def _select(self, table: str, project_id: ProjectId, account: Address) -> list[Row]:
-        query = f"SELECT * FROM {table} WHERE project = ? AND account = ? ORDER BY rowid"  # noqa: S608
-        return self._database.read(query, project_id, account)
 
 
 def pair_uploads(rows: Iterable[HistoryRow]) -> list[HistoryRow]:

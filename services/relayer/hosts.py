@@ -27,7 +27,7 @@ class Hosts:
             with suppress(Invalid):  # it is no competition
                 snapshot = await context.chain.fetch(project_id)
                 if not snapshot.phase.is_over and context.will_finish(snapshot):
-                    context.database.track(project_id)
+                    context.tables.competitions.track(project_id)
                     is_host = True
         return is_host
 

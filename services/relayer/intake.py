@@ -13,13 +13,13 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota, ReceiveModel
 from services.relayer.counting import Counting
 from services.relayer.joins import fetch_is_invited
-from services.relayer.model import ACCEPTING, REPLACED, Model, describe_model
-from services.relayer.models import Models
+from services.relayer.model import ACCEPTING, Model, describe_model
 from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
 from services.relayer.reservations import Reservation
 from services.relayer.revocations import require_not_revoked
-from services.relayer.signatures import mark_upgraded, require_not_upgraded, verify_encrypted, verify_plain
+from services.relayer.signatures import require_not_upgraded, verify_encrypted, verify_plain
+from services.relayer.tables.models import Models
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
@@ -30,6 +30,7 @@ from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitect
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.release_key import OVERHEAD_BYTES
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.relaying.codes import Problem
 from zarathustra.relaying.messages import ClaimRequest, EncryptedRequest, require_signer
 from zarathustra.relaying.responses import Entry
 from zarathustra.runtime.rate_limits.per_client import name_site
@@ -59,6 +60,7 @@ class Intake:
         self._context = context
         self._chain = context.chain
         self._database = context.database
+        self._tables = context.tables
         self._settings = context.settings
         self._models = models
         self._bonds = bonds
@@ -144,17 +146,18 @@ class Intake:
             require_not_upgraded(self._context, model.account)
         if (known := self._models.find(*model.key)) is None:
             return False
-        # A replay. Only a newer message brings a replaced entry back, because that can take another entry's slot.
-        if model.is_encrypted and 0 < model.sequence < known.sequence + (known.problem == REPLACED):
+        if _is_replay(model, known):
             return True
         if known.problem:
             return False
         # After the release, any other relayer can send the decrypted model. That must not cancel the booked copy.
-        if known.is_encrypted and known.gain is None and known.is_early == model.is_early:
+        is_unchecked = known.is_encrypted and known.gain is None
+        if is_unchecked and known.is_early == model.is_early:
             return False
         if model.min_gain < known.min_gain:
             self._models.update(known, min_gain=model.min_gain, signature=model.signature)
-        if model.is_private is not None and not 0 < model.sequence <= known.sequence:
+        is_newer = not model.sequence or model.sequence > known.sequence  # clients of 0.5.0 sign no sequence
+        if is_newer and model.is_private is not None:
             self._models.update(known, is_private=model.is_private, sequence=max(model.sequence, known.sequence))
         self._mark_upgraded(model)
         return True
@@ -183,12 +186,14 @@ class Intake:
         if known := self._models.find(*model.key):
             score = known.public_score if model.public_score is None else model.public_score
             model = replace(model, public_score=score, stored_at=known.stored_at)
-        query = "SELECT coalesce(max(sequence), 0) + 1 FROM models WHERE project = ? AND account = ?"
-        return replace(model, sequence=model.sequence or self._database.read_value(query, *model.key[:2]))
+        if model.sequence:
+            return model
+        earlier = self._models.list_of_account(model.project, model.account)
+        return replace(model, sequence=1 + max((one.sequence for one in earlier), default=0))
 
     def _mark_upgraded(self, model: Model) -> None:
         if model.sequence:
-            mark_upgraded(self._context, model.account)
+            self._tables.replays.mark_upgraded(model.account)
 
     async def _admit(self, snapshot: Snapshot, model: Model) -> AnyArchitecture:
         """Return the project's architecture. Raises Invalid unless the relayer can see this entry through."""
@@ -216,16 +221,16 @@ class Intake:
         await require_not_revoked(self._context, snapshot, model.account)
         if self._counting.is_dropped(snapshot, model):
             raise decline("this entry is not one of those that count, so only its author can claim with it")
-        may_be_chosen = snapshot.competition.slots and snapshot.phase is Phase.REGISTRATION
+        may_be_chosen = snapshot.competition.is_by_invitation and snapshot.phase is Phase.REGISTRATION
         if not (may_be_chosen and await fetch_is_invited(self._context, snapshot, model.account)):
             await self._registrations.require_entry(snapshot, model.account, model.commitment)
 
     async def _save_public_key(self, snapshot: Snapshot) -> None:
         """Keep the published release key, so that decrypting does not depend on the metadata staying available."""
-        if not self._database.read("SELECT 1 FROM release_keys WHERE project = ?", snapshot.project_id):
+        if not self._tables.competitions.get_public_key(snapshot.project_id):
             if (key := (await self._chain.fetch_published_metadata(snapshot)).release_key) is None:
                 raise Invalid(Reason.BAD_TERMS, "the competition was published without a release key")
-            self._database.write("INSERT OR IGNORE INTO release_keys VALUES (?, ?, NULL)", snapshot.project_id, key)
+            self._tables.competitions.save_public_key(snapshot.project_id, key)
 
     def _reserve(self, snapshot: Snapshot, model: Model, chosen: set[bytes], client: str, manifest: Manifest) -> Lease:
         """Reserve storage for an announced model, or raise Invalid before its first block is sent."""
@@ -268,21 +273,17 @@ class Intake:
         units = ceil(max(len(content) / QUOTA_BYTES, model.seconds / QUOTA_SECONDS)) if model.is_early else 1
         self._quota.take(snapshot.name_quota(model.account, client), units)
         with self._database.transaction():
-            self._database.track(model.project)
+            self._tables.competitions.track(model.project)
             self._models.add(row, content)
             self._mark_upgraded(model)
             for one in dropped:
                 self._database.delete_file(one.project, one.file)
-                self._models.update(one, file="", problem=REPLACED)
+                self._models.update(one, file="", problem=Problem.REPLACED)
         return replace(self._describe(snapshot, model), replaced=replaced.commitment if replaced else None)
 
     def _validate_limits(self, model: Model) -> None:
         """Raise Invalid(RELAYER_DECLINED) at a limit. Models that were left early cannot use up later ones' share."""
-        ((others, own),) = self._database.read(
-            "SELECT count(DISTINCT nullif(account, ?2)), total(account = ?2 AND commitment != ?3) FROM models"
-            " WHERE project = ?1 AND is_early = ?4 AND problem != ?5",
-            *(*model.key, model.is_early, REPLACED),
-        )
+        others, own = self._models.count_others(model)
         if own >= self._settings.entries_per_account:
             raise decline(f"the relayer takes {self._settings.entries_per_account} entries per account")
         if others >= self._settings.entries_per_competition:
@@ -290,6 +291,15 @@ class Intake:
 
     def _describe(self, snapshot: Snapshot, model: Model) -> Entry:
         return describe_model(snapshot, self._models.find(*model.key) or model, self._context.wallet.address)
+
+
+def _is_replay(model: Model, known: Model) -> bool:
+    """Return whether an encrypted upload was signed before the stored one, so that it must change nothing."""
+    if not (model.is_encrypted and model.sequence):
+        return False
+    # Only a newer message brings a replaced entry back, because that can replace another entry in turn.
+    min_sequence = known.sequence + 1 if known.is_replaced else known.sequence
+    return model.sequence < min_sequence
 
 
 def require_exact(spec: ProjectSpec) -> AnyArchitecture:

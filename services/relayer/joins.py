@@ -22,20 +22,19 @@ async def accept_join(context: Context, snapshot: Snapshot, request: JoinRequest
     """Record that an account has a join code. Raises Invalid if the contract would reject it, or at a limit."""
     project_id, account, code = snapshot.project_id, request.account, request.code.code
     context.require_served(snapshot)
-    if not snapshot.competition.slots or snapshot.phase is not Phase.REGISTRATION:
+    if not snapshot.competition.is_by_invitation or snapshot.phase is not Phase.REGISTRATION:
         raise Invalid(Reason.WRONG_PHASE, "this competition takes no join codes now")
     domain = context.digests.holdout_domain(project_id)
     validate_admission(domain, project_id, snapshot.project.owner, account, Admission(**vars(request.code)))
     if await context.chain.holdout.fetch_code_account(project_id, code) not in (None, account):
         raise Invalid(Reason.BAD_ARGUMENT, CODE_USED)
     await require_not_revoked(context, snapshot, account, request.code)
-    query = "SELECT count(*), total(code = ?3) FROM joins WHERE project = ?1 AND account != ?2"
-    ((others, sharing),) = context.database.read(query, project_id, account, code)
+    others, sharing = context.tables.invitations.count_other_joins(project_id, account, code)
     if sharing >= ACCOUNTS_PER_CODE:
         raise decline(f"{ACCOUNTS_PER_CODE} other accounts have tried this join code: use one of them")
     if others >= ACCOUNTS_PER_CODE * context.settings.entries_per_competition:  # a host can issue any number of codes
         raise decline("the relayer takes no more entrants in this competition")
-    context.database.write("INSERT OR IGNORE INTO joins VALUES (?, ?, ?)", project_id, account, code)
+    context.tables.invitations.add_join(project_id, account, code)
 
 
 async def fetch_is_invited(context: Context, snapshot: Snapshot, account: Address) -> bool:
@@ -43,5 +42,5 @@ async def fetch_is_invited(context: Context, snapshot: Snapshot, account: Addres
     project_id, holdout = snapshot.project_id, context.chain.holdout
     if (await holdout.fetch_choice(project_id, account)).sequence:
         return True
-    code = context.database.read_value("SELECT code FROM joins WHERE project = ? AND account = ?", project_id, account)
+    code = context.tables.invitations.find_code(project_id, account)
     return code is not None and await holdout.fetch_code_account(project_id, code) in (None, account)

@@ -10,8 +10,8 @@ from services.relayer.claim_plan import Plan, Situation, find_unclaimed, list_be
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context
 from services.relayer.model import Model
-from services.relayer.models import UNSCORED, Models
 from services.relayer.policy import Purpose
+from services.relayer.tables.models import Models
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core import gas_costs
 from zarathustra.core.bounded_dict import BoundedDict
@@ -39,7 +39,7 @@ class Lender:
         self._lock = asyncio.Lock()  # competitions share the limit, and the token's allowance
 
     async def step(self) -> None:
-        await self._context.attend(self._context.database.list_open(), self._lend)
+        await self._context.attend(self._context.tables.competitions.list_open(), self._lend)
 
     async def _lend(self, snapshot: Snapshot) -> None:
         while any(duty.step is Step.CLAIM for duty in self._context.list_due(snapshot)):
@@ -81,8 +81,8 @@ class Lender:
             can_move=snapshot.has_payer_claims,
             time_left=snapshot.competition.claims_until - snapshot.now,
             period=period,
-            is_scoring=bool(self._models.select(project_id, f"{UNSCORED} LIMIT 1")),
-            is_scoring_early=bool(self._models.select(project_id, f"is_early AND {UNSCORED} LIMIT 1")),
+            is_scoring=self._models.has_unscored(project_id),
+            is_scoring_early=self._models.has_unscored_early(project_id),
             is_short_of_gas=is_short_of_gas,
             expects_models=bool(self._models.list_absent(project_id)),
             is_over_budget=self._wallet.is_over_budget,

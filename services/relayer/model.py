@@ -6,17 +6,22 @@ from typing import Final
 from services.relayer.competitions import Snapshot
 from zarathustra.core.competition import Claim, ClaimStatus, Phase
 from zarathustra.core.types import Address, Cid, EcdsaSignature, Micro, ProjectId
+from zarathustra.relaying.codes import Problem
 from zarathustra.relaying.responses import Entry, EntryState
 
 ACCEPTING: Final = (Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS)
 NO_CID: Final = Cid("")
 QUIET_ATTEMPTS: Final = 2  # at scoring, after which an author is told to look elsewhere too
 
-# These problems are stored, and recognized by their text.
-REPLACED: Final = "the relayer has replaced this entry with a later one"
-NOT_CHOSEN: Final = "this entry is not one of those that count"
-WRONG_KEY: Final = "the released test set does not contain the key that decrypts the entry"
-UNREADABLE: Final = "the encrypted file does not contain the registered entry"
+PROBLEM_TEXTS: Final = {
+    Problem.REPLACED: "the relayer has replaced this entry with a later one",
+    Problem.NOT_CHOSEN: "this entry is not one of those that count",
+    Problem.NOT_REGISTERED: "the entry was not registered before the deadline",
+    Problem.WRONG_KEY: "the released test set does not contain the key that decrypts the entry",
+    Problem.UNREADABLE: "the encrypted file does not contain the registered entry",
+    Problem.INVALID: "the entry cannot be scored",
+    Problem.TAKEN_DOWN: "the relayer has taken this entry down",
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,7 +38,7 @@ class Model:
         work: The work per sample that an encrypted model's author has declared, or 0.
         seconds: The evaluator's time that is booked for it.
         gain: None, like `score`, until it is scored.
-        problem: Why this file will never be claimed.
+        problem: Why this file will never be claimed. `problem_detail` tells its author why it is INVALID.
         obstacle: Why it cannot be scored or claimed for now. The next of its `attempts` is at `retry_at`.
         sequence: Orders an account's submissions. A message with a lower one changes nothing.
         public_score: As its author has signed it, for a relayer that does not keep the leaderboard.
@@ -56,7 +61,8 @@ class Model:
     registered_at: int | None = None
     score: Micro | None = None
     gain: Micro | None = None
-    problem: str = ""
+    problem: Problem = Problem.NONE
+    problem_detail: str = ""
     obstacle: str = ""
     attempts: int = 0
     retry_at: int = 0
@@ -75,7 +81,20 @@ class Model:
 
     @property
     def needs_resending(self) -> bool:
-        return self.problem in (WRONG_KEY, UNREADABLE)
+        return self.problem in (Problem.WRONG_KEY, Problem.UNREADABLE)
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.problem is Problem.REPLACED
+
+    @property
+    def is_unscored(self) -> bool:
+        return self.gain is None and not self.problem
+
+    @property
+    def is_sealed(self) -> bool:
+        """Whether its file is stored, and has not been decrypted yet."""
+        return bool(self.is_encrypted and self.file and not self.cid)
 
     def is_entry_of(self, claim: Claim) -> bool:
         return (claim.author, claim.commitment) == (self.account, self.commitment)
@@ -85,10 +104,10 @@ def describe_model(snapshot: Snapshot, model: Model, relayer: Address) -> Entry:
     """Return a model's status. Anybody can ask for it, so it leaves out a private score."""
     state, detail = _describe_claims(snapshot, model, relayer) or _describe_unclaimed(snapshot, model)
     score, gain = (None, None) if model.is_private else (model.score, model.gain)
-    entry = Entry(model.commitment, state, detail, score, gain, needs_model=model.needs_resending)
-    return replace(
-        entry, is_dropped=model.problem == REPLACED, sequence=model.sequence, public_score=model.public_score
+    entry = Entry(
+        model.commitment, state, detail, score, gain, needs_model=model.needs_resending, problem=model.problem
     )
+    return replace(entry, is_dropped=model.is_replaced, sequence=model.sequence, public_score=model.public_score)
 
 
 def _describe_claims(snapshot: Snapshot, model: Model, relayer: Address) -> tuple[EntryState, str] | None:
@@ -107,11 +126,12 @@ def _describe_claims(snapshot: Snapshot, model: Model, relayer: Address) -> tupl
 
 def _describe_unclaimed(snapshot: Snapshot, model: Model) -> tuple[EntryState, str]:
     if model.problem:
-        harmless = {REPLACED: EntryState.REGISTERED, NOT_CHOSEN: EntryState.LOST}
-        return harmless.get(model.problem, EntryState.DECLINED), model.problem
+        harmless = {Problem.REPLACED: EntryState.REGISTERED, Problem.NOT_CHOSEN: EntryState.LOST}
+        return harmless.get(model.problem, EntryState.DECLINED), model.problem_detail or PROBLEM_TEXTS[model.problem]
     if snapshot.has_prize and (loss := _describe_loss(snapshot, model)):
         return loss
-    if model.obstacle and (model.gain is not None or model.attempts > QUIET_ATTEMPTS):
+    is_scoring_normally = model.gain is None and model.attempts <= QUIET_ATTEMPTS
+    if model.obstacle and not is_scoring_normally:
         return EntryState.DECLINED, model.obstacle
     return (EntryState.HELD if model.gain is None else EntryState.SCORED), model.obstacle
 

@@ -5,7 +5,7 @@ from typing import Final
 
 from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import decline
-from services.relayer.revisions import Revision, read_revision, replacing
+from services.relayer.revisions import Revision, replacing
 from services.relayer.takedown import Takedowns
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -34,56 +34,56 @@ class DisplayNames:
     def __init__(self, context: Context, takedowns: Takedowns) -> None:
         self._takedowns = takedowns
         self._context = context
-        self._database = context.database
+        self._tables = context.tables
         self._quota = DailyQuota(context.settings.entries_per_client, "names")
 
     def accept(self, request: NameRequest, client: str) -> None:
         """Set or remove an account's name. Raises Invalid if it is malformed, taken or on the denylist."""
-        account, normalized = request.account, normalize_name(request.name) or None
+        account = request.account
         validate_name(request.name)
         require_signer(account, self._context.digests.name(request.name, request.time), request.signature)
         self._takedowns.validate_names(account, [request.name])
-        known = read_revision(self._context, "SELECT name, time FROM names WHERE account = ?", account)
+        earlier = self._tables.names.find_name(account)
+        known = Revision(earlier.name, earlier.time) if earlier else None
         if known == (new := Revision(request.name, request.time)):  # a replay must not use up the author's quota
             return
-        if self._database.read_row("SELECT 1 FROM names WHERE normalized = ? AND account != ?", normalized, account):
+        if self._tables.names.is_taken(request.name, account):
             raise Invalid(Reason.BAD_ARGUMENT, f"the name {request.name} is taken")
         if any(map(_mixes_scripts, request.name.split())):
             raise Invalid(Reason.BAD_ARGUMENT, "a word in a name must not mix Latin, Cyrillic and Greek letters")
-        limit = MAX_NAMES if self._database.is_entrant(account) else MAX_OPEN_NAMES
-        if known is None and self._database.read_value("SELECT count(*) FROM names") >= limit:
+        limit = MAX_NAMES if self._tables.entrants.has_entered_any(account) else MAX_OPEN_NAMES
+        if known is None and self._tables.names.count_names() >= limit:
             raise decline("the relayer takes no more names")
         with replacing(self._context, f"name {account.hex()}", known, new):
             self._take_quota(account, client)
-            values = account, request.name, normalized, request.time, request.signature
-            self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
+            self._tables.names.save_name(request)
 
     def accept_team(self, request: TeamRequest, client: str) -> None:
         """Set or remove the names of the people who share an account. Raises Invalid if they are malformed."""
         validate_members(request.names)
         require_signer(request.account, self._context.digests.team(request.members, request.time), request.signature)
         self._takedowns.validate_names(request.account, request.names)
-        known = read_revision(self._context, "SELECT members, time FROM teams WHERE account = ?", request.account)
+        earlier = self._tables.names.find_team(request.account)
+        known = Revision(earlier.members, earlier.time) if earlier else None
         if known == (new := Revision(request.members, request.time)):
             return
-        limit = MAX_TEAMS if self._database.is_entrant(request.account) else MAX_OPEN_TEAMS
-        if known is None and self._database.read_value("SELECT count(*) FROM teams") >= limit:
+        limit = MAX_TEAMS if self._tables.entrants.has_entered_any(request.account) else MAX_OPEN_TEAMS
+        if known is None and self._tables.names.count_teams() >= limit:
             raise decline("the relayer takes no more teams")
         with replacing(self._context, f"team {request.account.hex()}", known, new):
             self._take_quota(request.account, client)
-            self._database.write("INSERT OR REPLACE INTO teams VALUES (?, ?, ?, ?)", *vars(request).values())
+            self._tables.names.save_team(request)
 
     def _take_quota(self, account: Address, client: str) -> None:
         """Count a request. An invited account has its own quota, because a class shares an IP address."""
-        is_invited = self._database.read_row("SELECT 1 FROM choices WHERE account = ? AND state != 'missed'", account)
+        is_invited = self._tables.choices.has_chosen(account)
         self._quota.take(account.hex() if is_invited else client)
 
     def list_teams(self) -> Teams:
-        return Teams(tuple(TeamRequest(*row) for row in self._database.read("SELECT * FROM teams WHERE members != ''")))
+        return Teams(self._tables.names.list_teams())
 
     def list_names(self) -> Names:
-        rows = self._database.read("SELECT account, name, time, signature FROM names WHERE name != ''")
-        return Names(tuple(NameRequest(*row) for row in rows))
+        return Names(self._tables.names.list_signed_names())
 
 
 def _mixes_scripts(word: str) -> bool:

@@ -9,9 +9,11 @@ from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import Estimate, decline, estimate_needs
+from services.relayer.tables.ledger import Payment
 from services.relayer.wallet import TOO_EXPENSIVE
 from zarathustra.core.formatting.amounts import ETH, parse_amount
 from zarathustra.core.gas_costs import GasSchedule
+from zarathustra.core.types import Wei
 from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, build_payment_memo, require_signer
 from zarathustra.relaying.responses import Quote
 
@@ -25,6 +27,7 @@ class Payments:
         self._bookings = bookings
         self._context = context
         self._database = context.database
+        self._tables = context.tables
         self._settings = context.settings
         self._terms = context.chain.terms
         self._bonds = bonds
@@ -63,7 +66,7 @@ class Payments:
         amount, gas_price = await wallet.fetch_received(transaction, request.account, build_payment_memo(project_id))
         gas_price = min(gas_price, await wallet.fetch_gas_price()) // GAS_PRICE_TOLERANCE
         schedule = (await wallet.fetch_funds()).schedule
-        if not self._database.read("SELECT 1 FROM payments WHERE transaction_hash = ?", transaction):
+        if not self._tables.ledger.has_payment(transaction):
             self._record(snapshot, request, amount, gas_price, schedule)
         await self._bonds.reserve(snapshot)
 
@@ -73,21 +76,22 @@ class Payments:
         if objection := self._terms.find_objection(snapshot.project, snapshot.competition):
             raise decline(objection)
         project_id, params = snapshot.project_id, snapshot.params
-        size = request.entrants, request.model_bytes, snapshot.competition.slots > 0
+        size = request.entrants, request.model_bytes, snapshot.competition.is_by_invitation
         wanted = QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size)
         estimate = partial(self._estimate, schedule)
         first, full = (estimate(one).compute_price(gas_price) for one in (replace(wanted, entrants=1), wanted))
         needs = estimate(replace(wanted, entrants=max(1, wanted.count_covered(amount, first=first, full=full))))
         if amount < needs.fee:
             raise decline(f"the transfer does not cover the relayer's fee of {ETH.format(needs.fee)} for this size")
-        earlier = self._database.read_value("SELECT sum(reserved_bytes) FROM payments WHERE project = ?", project_id)
-        reserved = min(needs.stored_bytes, max(0, self._database.measure_room(project_id) - (earlier or 0)))
-        booked = self._database.read_value("SELECT sum(reserved_seconds) FROM payments WHERE project = ?", project_id)
-        seconds = min(needs.scoring_seconds, max(0, self._bookings.compute_limit(project_id) - (booked or 0)))
+        earlier = self._tables.ledger.sum_payments(project_id)
+        reserved = min(needs.stored_bytes, max(0, self._database.measure_room(project_id) - earlier.reserved_bytes))
+        seconds = min(
+            needs.scoring_seconds, max(0, self._bookings.compute_limit(project_id) - earlier.reserved_seconds)
+        )
         with self._database.transaction():
-            self._database.track(project_id)
-            values = request.transaction_hash, project_id, str(amount), str(needs.compute_gas_credit(amount)), reserved
-            self._database.write("INSERT INTO payments VALUES (?, ?, ?, ?, ?, ?)", *values, seconds)
+            self._tables.competitions.track(project_id)
+            payment = Payment(Wei(amount), needs.compute_gas_credit(amount), reserved, seconds)
+            self._tables.ledger.add_payment(project_id, request.transaction_hash, payment)
 
     def _estimate(self, schedule: GasSchedule, request: QuoteRequest) -> Estimate:
         service_fee, storage_fee = parse_amount(self._settings.service_fee), parse_amount(self._settings.storage_fee)

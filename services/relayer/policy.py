@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from zarathustra.core import gas_costs
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition
-from zarathustra.core.competition.counting import RELAYED_SLOTS
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
@@ -19,7 +19,6 @@ from zarathustra.core.types import Address, Wei
 from zarathustra.relaying.messages import QuoteRequest
 
 MAX_BONDS_OF_COMPETITION: Final = 8  # only bonds that cannot be moved need more than two
-ENCRYPTED_PER_ACCOUNT: Final = RELAYED_SLOTS
 # A quote assumes this much for each entrant.
 QUOTED_REGISTRATIONS: Final = 5
 QUOTED_SCORING_SECONDS: Final = 10  # for each model
@@ -176,7 +175,7 @@ def estimate_needs(request: QuoteRequest, schedule: GasSchedule, *, service_fee:
     each = [gas_costs.AVERAGE_CHOICE] if request.is_invited else [gas_costs.BATCH, gas_costs.REGISTRATION]
     gas = registrations * schedule.compute_gas(*each)
     duties = schedule.compute_gas(gas_costs.RELAYER_DUTIES) if request.prize else 0
-    size = request.entrants * ENCRYPTED_PER_ACCOUNT * request.model_bytes
+    size = request.entrants * KEPT_PER_ACCOUNT * request.model_bytes
     fee = service_fee + (size * fee_per_gib >> 30)
-    seconds = request.entrants * ENCRYPTED_PER_ACCOUNT * QUOTED_SCORING_SECONDS if request.prize else 0
+    seconds = request.entrants * KEPT_PER_ACCOUNT * QUOTED_SCORING_SECONDS if request.prize else 0
     return Estimate(registrations, gas, gas + duties, size, fee, seconds)

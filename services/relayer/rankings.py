@@ -5,10 +5,10 @@ from dataclasses import replace
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.leaderboards import Leaderboards
-from services.relayer.models import Models
 from services.relayer.policy import decline
-from services.relayer.revisions import Revision, read_revision, replacing
+from services.relayer.revisions import Revision, replacing
 from services.relayer.revocations import fetch_revoked
+from services.relayer.tables.models import Models
 from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
@@ -29,6 +29,7 @@ class Rankings:
         self._context = context
         self._chain = context.chain
         self._database = context.database
+        self._tables = context.tables
         self._leaderboards = leaderboards
         self._quota = DailyQuota(context.settings.entries_per_client, "scores and links")
 
@@ -43,15 +44,15 @@ class Rankings:
             raise Invalid(Reason.OUT_OF_RANGE, "a score is between -1000 and 1000, in millionths")
         if not (await self._chain.holdout.fetch_entry(*key)).registered_at:
             raise Invalid(Reason.NOT_FOUND, "the account has not registered this entry")
-        if self._database.read_row("SELECT 1 FROM reports WHERE (project, account, commitment) = (?, ?, ?)", *key):
+        if request.commitment in self._tables.results.list_reported(project_id, request.account):
             return
-        reports = self._database.read_value("SELECT count(*) FROM reports WHERE project = ?", project_id)
+        reports = self._tables.results.count_reports(project_id)
         if reports >= 2 * self._context.settings.entries_per_competition:  # entrants who paid their own way report too
             raise decline("the ranking is full, which does not affect the prize")
         self._quota.take(snapshot.name_quota(request.account, client))
         with self._database.transaction():
-            self._database.track(project_id)
-            self._database.write("INSERT INTO reports VALUES (?, ?, ?, ?)", *key, request.score)
+            self._tables.competitions.track(project_id)
+            self._tables.results.add_report(project_id, request)
 
     async def accept_code(self, snapshot: Snapshot, request: CodeRequest, client: str) -> None:
         """Record the link to the source code of an entrant, or of the winner."""
@@ -62,16 +63,16 @@ class Rankings:
         )
         self._context.require_served(snapshot)
         _require_release(snapshot)
-        is_entrant = self._database.read_row("SELECT 1 FROM entrants WHERE project = ? AND account = ?", *key)
+        is_entrant = self._tables.entrants.has_entered(*key)
         if not is_entrant and snapshot.winner != request.account:
             raise Invalid(Reason.NOT_FOUND, "the account has neither won nor used this relayer in the competition")
-        known = read_revision(self._context, "SELECT url, time FROM code_links WHERE project = ? AND account = ?", *key)
+        earlier = self._tables.results.list_code_links(snapshot.project_id).get(request.account)
+        known = Revision(earlier.url, earlier.time) if earlier else None
         if known == (new := Revision(request.url, request.time)):  # a replay must not use up the author's quota
             return
         with replacing(self._context, f"code {key[0]} {key[1].hex()}", known, new):
             self._quota.take(snapshot.name_quota(request.account, client))
-            values = *key, *new, request.signature
-            self._database.write("INSERT OR REPLACE INTO code_links VALUES (?, ?, ?, ?, ?)", *values)
+            self._tables.results.save_code_link(snapshot.project_id, request)
 
     async def fetch_ranking(self, snapshot: Snapshot, *, with_private: bool = False) -> Ranking:
         """Rank everybody who has used the relayer or made a claim. Raises Invalid(WRONG_PHASE) before the release.
@@ -89,23 +90,22 @@ class Rankings:
         ]
         revoked = await fetch_revoked(self._context, snapshot)
         results = [one for one in results if one.account not in revoked]
-        names = {row["account"]: row["name"] for row in self._database.read("SELECT account, name FROM names")}
+        names = self._tables.names.list_names()
         rows = rank_results(results, self._leaderboards.list_rows(snapshot), names, winner)
-        query = "SELECT account, url, time, signature FROM code_links WHERE project = ?"
-        links = {link["account"]: CodeRequest(*link) for link in self._database.read(query, snapshot.project_id)}
+        links = self._tables.results.list_code_links(snapshot.project_id)
         return Ranking(
             baseline, snapshot.phase.is_over, tuple(replace(row, code=links.get(row.account)) for row in rows)
         )
 
     def _list_results(self, snapshot: Snapshot, baseline: Micro, *, with_private: bool) -> list[Result]:
         """Return the relayer's own scores, and those that entrants report or claims state."""
-        project_id, read = snapshot.project_id, self._database.read
-        results = [Result(row[0]) for row in read("SELECT account FROM entrants WHERE project = ?", project_id)]
-        for model in self._models.select(project_id, "score IS NOT NULL"):
+        project_id = snapshot.project_id
+        results = [Result(account) for account in self._tables.entrants.list_accounts(project_id)]
+        for model in self._models.list_for_ranking(project_id):
             if with_private or not model.is_private:
                 results.append(Result(model.account, model.score, Evidence.CHECKED))
         if snapshot.has_prize:  # in a class, the ranking is the result, so only checked scores count
-            reports = read("SELECT account, score FROM reports WHERE project = ?", project_id)
+            reports = self._tables.results.list_reports(project_id)
             results += [Result(account, score, Evidence.SELF_REPORTED) for account, score in reports]
         for claim in snapshot.claims.values():
             held = self._models.find(project_id, claim.author, claim.commitment)

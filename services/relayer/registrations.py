@@ -6,7 +6,6 @@ A request is on disk before it is acknowledged. The contract skips known commitm
 from collections import Counter
 from collections.abc import Sequence
 from math import ceil
-from sqlite3 import Row
 from typing import Final
 
 from services.relayer.bonds import Bonds
@@ -14,6 +13,7 @@ from services.relayer.choices import CHOICES_PER_ROUND, CONFIRMATIONS, NOT_INVIT
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import MAX_CONCURRENT, Context, DailyQuota
 from services.relayer.policy import Purpose, decline, find_budget_objection
+from services.relayer.tables.entries import Registration
 from services.relayer.wallet import DAY, TOO_EXPENSIVE, Funds
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.bounded_dict import BoundedDict
@@ -41,6 +41,7 @@ class Registrations:
         self._checked = BoundedDict[ProjectId, BlockHash](MAX_CACHED)  # the block of the last look for reorgs
         self._context = context
         self._database = context.database
+        self._tables = context.tables
         self._settings = context.settings
         self._quota = DailyQuota(context.settings.entries_per_client, "registrations")
         self._choice_quota = DailyQuota(context.settings.entries_per_account, "choices")
@@ -49,19 +50,18 @@ class Registrations:
         """Queue a registration, or return the state of a known one. Raises Invalid(RELAYER_DECLINED) at a limit."""
         project_id, account = snapshot.project_id, request.account
         require_signer(account, self._context.digests.registration(project_id, request.commitment), request.signature)
-        if snapshot.competition.slots:
+        if snapshot.competition.is_by_invitation:
             raise Invalid(Reason.BAD_ARGUMENT, NOT_INVITED)
         funds = await self._context.wallet.fetch_funds()
-        key = project_id, account, request.commitment
-        state = self._database.read_value(
-            "SELECT state FROM entries WHERE (project, account, commitment) = (?,?,?)", *key
-        )
+        state = self._tables.entries.list_states(project_id, account).get(request.commitment)
         is_extended = state == EntryState.MISSED and snapshot.phase is Phase.REGISTRATION
         if state is not None and not is_extended:
-            return Entry(request.commitment, EntryState(state))
+            return Entry(request.commitment, state)
         self._require_open(snapshot, funds, account)
-        query = "SELECT count(*) FROM entries WHERE project = ? AND account = ? AND queued_at > ?"
-        if self._database.read_value(query, *key[:2], self._context.now - DAY) >= self._settings.entries_per_account:
+        if (
+            self._tables.entries.count_since(project_id, account, self._context.now - DAY)
+            >= self._settings.entries_per_account
+        ):
             raise decline(f"the relayer registers {self._settings.entries_per_account} entries per account and day")
         self._quota.take(client)
         self._insert(snapshot, account, request.commitment, EntryState.QUEUED, None)
@@ -87,24 +87,22 @@ class Registrations:
             return
         if not (await self._context.chain.holdout.fetch_entry(snapshot.project_id, account, commitment)).registered_at:
             raise Invalid(Reason.NOT_FOUND, "the account has not registered an entry with this CID and salt")
-        if snapshot.phase is Phase.REGISTRATION and not snapshot.competition.slots:
+        if snapshot.phase is Phase.REGISTRATION and not snapshot.competition.is_by_invitation:
             self._insert(snapshot, account, commitment, EntryState.REGISTERED, snapshot.block + CONFIRMATIONS)
 
     async def list_entries(self, snapshot: Snapshot, account: Address) -> list[Entry]:
-        if snapshot.competition.slots:
+        if snapshot.competition.is_by_invitation:
             return await self.choices.list_entries(snapshot, account)
-        query = "SELECT commitment, state FROM entries WHERE project = ? AND account = ? ORDER BY rowid"
-        return [Entry(row[0], EntryState(row[1])) for row in self._database.read(query, snapshot.project_id, account)]
+        states = self._tables.entries.list_states(snapshot.project_id, account)
+        return [Entry(commitment, state) for commitment, state in states.items()]
 
     def _insert(
         self, snapshot: Snapshot, account: Address, commitment: bytes, state: EntryState, check_at: int | None
     ) -> None:
-        values = snapshot.project_id, account, commitment, state, self._context.runtime.now_ms() / 1000, check_at
+        now = self._context.runtime.now_ms() / 1000
         with self._database.transaction():
-            self._database.track(snapshot.project_id)
-            missed = "DELETE FROM entries WHERE (project, account, commitment, state) = (?, ?, ?, ?)"
-            self._database.write(missed, *values[:3], EntryState.MISSED)  # before the deadline was extended
-            self._database.write("INSERT OR IGNORE INTO entries VALUES (?, ?, ?, ?, ?, ?)", *values)
+            self._tables.competitions.track(snapshot.project_id)
+            self._tables.entries.add(Registration(snapshot.project_id, account, commitment, state, now, check_at))
 
     def _require_open(self, snapshot: Snapshot, funds: Funds, account: Address) -> None:
         if snapshot.phase is not Phase.REGISTRATION:
@@ -131,8 +129,10 @@ class Registrations:
         """Return why the relayer takes no registration from an account, by default a new one, or an empty string."""
         if closure := self._find_closure(snapshot):
             return closure
-        query = "SELECT count(DISTINCT account) FROM entries WHERE project = ? AND account != ?"
-        if self._database.read_value(query, snapshot.project_id, account) >= self._settings.entries_per_competition:
+        if (
+            self._tables.entries.count_other_accounts(snapshot.project_id, account)
+            >= self._settings.entries_per_competition
+        ):
             return f"the relayer has registered its {self._settings.entries_per_competition:,} entrants here"
         if self._count_seconds_left(snapshot) < self._count_rounds_ahead(snapshot, funds) * ROUND_SECONDS:
             return "the relayer has more entries in its queue than it can send before the deadline"
@@ -142,12 +142,11 @@ class Registrations:
         """Return the rounds that a new entry must wait. Other queues count only if one block cannot serve them all."""
         ahead, gas = 0, {snapshot.project_id: 0}
         kinds = (
-            ("choices", CHOICES_PER_ROUND, FIRST_CHOICE),
-            ("entries", _fit_batch(funds, MAX_BATCH_COST), REGISTRATION),
+            (self._tables.choices.count_queued(), CHOICES_PER_ROUND, FIRST_CHOICE),
+            (self._tables.entries.count_queued(), _fit_batch(funds, MAX_BATCH_COST), REGISTRATION),
         )
-        for table, size, each in kinds:
-            query = f"SELECT project, count(*) FROM {table} WHERE state = 'queued' GROUP BY project"  # noqa: S608
-            for project_id, count in self._database.read(query):
+        for queues, size, each in kinds:
+            for project_id, count in queues.items():
                 gas[project_id] = min(count, size) * funds.schedule.compute_gas(each)
                 if project_id == snapshot.project_id:
                     ahead = count // size
@@ -156,13 +155,14 @@ class Registrations:
 
     def _find_gas_objection(self, snapshot: Snapshot, funds: Funds) -> str:
         """Return why the gas does not cover one more entry besides the queued ones, which have been promised."""
-        choice = funds.compute_cost(FIRST_CHOICE)
-        queued = Counter({snapshot.project_id: choice if snapshot.competition.slots else _compute_cost(funds, 1)})
-        read, wallet = self._database.read, self._context.wallet
-        for project_id, count in read("SELECT project, count(*) FROM entries WHERE state = 'queued' GROUP BY project"):
+        choice_cost = funds.compute_cost(FIRST_CHOICE)
+        own_cost = choice_cost if snapshot.competition.is_by_invitation else _compute_cost(funds, 1)
+        queued = Counter({snapshot.project_id: own_cost})
+        wallet = self._context.wallet
+        for project_id, count in self._tables.entries.count_queued().items():
             queued[project_id] += _compute_cost(funds, count)
-        for (project_id,) in read("SELECT project FROM choices WHERE state = 'queued'"):
-            queued[project_id] += choice
+        for project_id, count in self._tables.choices.count_queued().items():
+            queued[project_id] += count * choice_cost
         costs = {one: amount * PRICE_MARGIN_PERCENT // 100 for one, amount in queued.items()}
         if funds.price > wallet.max_price:
             return TOO_EXPENSIVE
@@ -176,11 +176,8 @@ class Registrations:
 
     async def step(self) -> None:
         """Send the batches and choices that are due, and check earlier ones for reorgs."""
-        waiting = self._database.read(
-            "SELECT project FROM entries WHERE state = 'queued' OR check_at_block IS NOT NULL"
-            " UNION SELECT project FROM choices WHERE check_at_block IS NOT NULL"
-        )
-        await self._context.attend([row[0] for row in waiting], self._register)
+        busy = {*self._tables.entries.list_busy_projects(), *self._tables.choices.list_busy_projects()}
+        await self._context.attend(sorted(busy), self._register)
 
     async def _register(self, snapshot: Snapshot) -> None:
         if self._checked.get(snapshot.project_id) != snapshot.block_hash:
@@ -188,63 +185,49 @@ class Registrations:
             await self.choices.requeue_removed(snapshot)
             self._checked[snapshot.project_id] = snapshot.block_hash
         await self.choices.send_queued(snapshot, self._bonds)
-        batch = self._select(snapshot, "state = ?", EntryState.QUEUED)
+        batch = self._tables.entries.list_queued(snapshot.project_id, MAX_BATCH)
         if not batch or not self._is_due(batch):
             return
         found, missing = await self._split_registered(snapshot, batch)
-        self._set_state(snapshot, found, EntryState.REGISTERED, snapshot.block + CONFIRMATIONS)
+        self._tables.entries.set_state(found, EntryState.REGISTERED, snapshot.block + CONFIRMATIONS)
         if snapshot.phase is not Phase.REGISTRATION:
-            self._set_state(snapshot, missing, EntryState.MISSED)
+            self._tables.entries.set_state(missing, EntryState.MISSED)
         elif missing:
             await self._send(snapshot, missing)
 
     async def _requeue_removed(self, snapshot: Snapshot) -> None:
         """Queue the recent registrations that a reorg has removed, while there may be time to send them again."""
-        if not (recent := self._select(snapshot, "check_at_block IS NOT ?", None)):
+        if not (recent := self._tables.entries.list_unconfirmed(snapshot.project_id, MAX_BATCH)):
             return
         found, missing = await self._split_registered(snapshot, recent)
-        self._set_state(snapshot, missing, EntryState.QUEUED)
-        confirmed = [row for row in found if row["check_at_block"] <= snapshot.block]
-        self._set_state(snapshot, confirmed, EntryState.REGISTERED)
+        self._tables.entries.set_state(missing, EntryState.QUEUED)
+        confirmed = [row for row in found if (row.check_at_block or 0) <= snapshot.block]
+        self._tables.entries.set_state(confirmed, EntryState.REGISTERED)
 
-    async def _send(self, snapshot: Snapshot, rows: Sequence[Row]) -> None:
+    async def _send(self, snapshot: Snapshot, rows: Sequence[Registration]) -> None:
         """Register a batch, or its oldest entries if a rise in the gas price has left too little for all."""
         project_id, wallet = snapshot.project_id, self._context.wallet
         funds = await wallet.fetch_funds()
         available = min(self._bonds.require_unreserved_gas(funds, BATCH, REGISTRATION) * funds.price, MAX_BATCH_COST)
         rows = rows[: _fit_batch(funds, available)]
         holdout = require_holdout(self._context.chain.deployment, project_id)
-        arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
+        arguments = project_id, [row.account for row in rows], [row.commitment for row in rows]
         purpose = wallet.choose_purpose(project_id, cost := _compute_cost(funds, len(rows)))
         with self._bonds.spending(cost):
             receipt = await wallet.send(project_id, purpose, holdout, "registerMany", *arguments, cap=None)
-        self._set_state(snapshot, rows, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
+        self._tables.entries.set_state(rows, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
 
-    def _is_due(self, batch: Sequence[Row]) -> bool:
-        waited = self._context.runtime.now_ms() / 1000 - batch[0]["queued_at"]
+    def _is_due(self, batch: Sequence[Registration]) -> bool:
+        waited = self._context.runtime.now_ms() / 1000 - batch[0].queued_at
         return len(batch) == MAX_BATCH or not 0 <= waited < self._settings.batch_seconds  # the clock may be set back
 
-    async def _split_registered(self, snapshot: Snapshot, rows: Sequence[Row]) -> tuple[list[Row], list[Row]]:
+    async def _split_registered(
+        self, snapshot: Snapshot, rows: Sequence[Registration]
+    ) -> tuple[list[Registration], list[Registration]]:
         """Return the entries that are on chain, and the others."""
-        found = await self._context.chain.fetch_registered(
-            snapshot, [(row["account"], row["commitment"]) for row in rows]
-        )
+        found = await self._context.chain.fetch_registered(snapshot, [(row.account, row.commitment) for row in rows])
         pairs = list(zip(rows, found, strict=True))
         return [row for row, is_found in pairs if is_found], [row for row, is_found in pairs if not is_found]
-
-    def _select(self, snapshot: Snapshot, condition: str, value: object) -> list[Row]:
-        query = f"SELECT * FROM entries WHERE project = ? AND {condition} ORDER BY rowid LIMIT ?"  # noqa: S608
-        return self._database.read(query, snapshot.project_id, value, MAX_BATCH)
-
-    def _set_state(
-        self, snapshot: Snapshot, rows: Sequence[Row], state: EntryState, check_at: int | None = None
-    ) -> None:
-        with self._database.transaction():
-            for row in rows:
-                self._database.write(
-                    "UPDATE entries SET state = ?, check_at_block = ? WHERE (project, account, commitment) = (?, ?, ?)",
-                    *(state, check_at, snapshot.project_id, row["account"], row["commitment"]),
-                )
 
 
 def _fit_batch(funds: Funds, max_cost: int) -> int:

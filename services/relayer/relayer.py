@@ -17,11 +17,9 @@ from services.relayer.histories import Histories
 from services.relayer.intake import Intake
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.lending import Lender
-from services.relayer.model import NOT_CHOSEN, describe_model
-from services.relayer.models import UNSCORED, Models
+from services.relayer.model import PROBLEM_TEXTS, describe_model
 from services.relayer.names import DisplayNames
 from services.relayer.payments import Payments
-from services.relayer.policy import ENCRYPTED_PER_ACCOUNT
 from services.relayer.rankings import Rankings
 from services.relayer.registrations import Registrations
 from services.relayer.releases import Releases, UploadTestSet
@@ -31,10 +29,12 @@ from services.relayer.subscriptions import SendMail, Subscriptions
 from services.relayer.takedown import TAKEN_DOWN, Takedowns
 from services.relayer.withdrawals import Withdrawals
 from services.relayer.write_ups import WriteUps
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.types import Address
 from zarathustra.operator.assessment import Evaluate
+from zarathustra.relaying.codes import Problem
 from zarathustra.relaying.responses import Entry, EntryState, Offer
 from zarathustra.runtime.lifecycle import Job
 from zarathustra.runtime.stopping import cancel_on_stop, pause
@@ -64,7 +64,7 @@ class Relayer:
         self.bookings = Bookings(context)
         self.payments = Payments(context, self.bonds, self.bookings)
         self.registrations = Registrations(context, self.bonds)
-        self.models = Models(context)
+        self.models = context.tables.models
         self.counting = Counting(context, self.models)
         self.leaderboards = Leaderboards(context, BoardRows(context, self.counting))
         self.histories = Histories(context, self.registrations, self.models, self.counting)
@@ -96,25 +96,27 @@ class Relayer:
         if self.takedowns.is_listed(snapshot.project_id):
             no_entries = TAKEN_DOWN
         no_bonds = await self.bonds.find_refusal(snapshot)
-        counts_best = self.counting.counts_best(snapshot.project_id)
+        counts_best = self.context.tables.competitions.counts_best(snapshot.project_id)
         return Offer(
             registers=not no_entries,
             lends=not no_bonds,
             has_leaderboard=self.leaderboards.count_rows(snapshot.project_id) > 0,
             detail=no_bonds or no_entries,
-            encrypted_per_account=ENCRYPTED_PER_ACCOUNT - counts_best,
+            encrypted_per_account=KEPT_PER_ACCOUNT - counts_best,
             counts_best=counts_best,
             has_test_set=self.releases.has_test_set(snapshot.project_id),
-            paid=self.context.database.sum_payments(snapshot.project_id),
+            paid=self.context.tables.ledger.sum_payments(snapshot.project_id).amount,
         )
 
     async def list_entries(self, snapshot: Snapshot, account: Address) -> tuple[Entry, ...]:
         """Return the state of each of an account's registrations and models."""
         entries = {entry.commitment: entry for entry in await self.registrations.list_entries(snapshot, account)}
-        for model in self.models.select(snapshot.project_id, "account = ? ORDER BY rowid", account):
+        for model in self.models.list_of_account(snapshot.project_id, account):
             entry, known = describe_model(snapshot, model, self.context.wallet.address), entries.get(model.commitment)
-            if known is None and snapshot.competition.slots:
-                entry = replace(entry, detail=NOT_CHOSEN, needs_model=False)
+            if known is None and snapshot.competition.is_by_invitation:
+                entry = replace(
+                    entry, problem=Problem.NOT_CHOSEN, detail=PROBLEM_TEXTS[Problem.NOT_CHOSEN], needs_model=False
+                )
             if known is None or known.state is not EntryState.MISSED:
                 entries[model.commitment] = entry
         scores = self.counting.list_scores(snapshot.project_id, account)
@@ -167,8 +169,7 @@ class _Gauges:
         for address, limits in self._context.chain.terms.tokens.items():
             ratio = self._bonds.compute_exposure(address) / max(1, limits.max_bonds)
             self._at_risk.labels(token=limits.token.symbol or address.hex()).set(ratio)
-        self._queued.set(database.read_value("SELECT count(*) FROM entries WHERE state = 'queued'"))
-        query = f"SELECT count(*) FROM models JOIN competitions USING (project) WHERE NOT is_closed AND {UNSCORED}"  # noqa: S608
-        self._unscored.set(database.read_value(query))
+        self._queued.set(sum(self._context.tables.entries.count_queued().values()))
+        self._unscored.set(self._context.tables.models.count_unscored())
         self._stored.set(database.count_stored_bytes())
         self._balance.set(await wallet.fetch_balance(ETH.address) / ETH.unit)

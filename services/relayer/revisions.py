@@ -23,26 +23,21 @@ class Revision(NamedTuple):
     time: int
 
 
-def read_revision(context: Context, query: str, *values: object) -> Revision | None:
-    row = context.database.read_row(query, *values)
-    return None if row is None else Revision(*row)
-
-
 @contextmanager
 def replacing(context: Context, subject: str, known: Revision | None, new: Revision) -> Iterator[None]:
     """Open the transaction that stores a revision. Raises Invalid(BAD_ARGUMENT) if that has been replaced already.
 
     The block must charge a quota for a changed text, which bounds the table `superseded`.
     """
-    database = context.database
+    replays = context.tables.replays
     validate_time(new.time, known.time if known else None, context.now)
-    if database.read_row("SELECT 1 FROM superseded WHERE time = ? AND text_hash = ?", *_identify(subject, new)):
+    if replays.is_superseded(*_identify(subject, new)):
         raise Refusal.LATER_MESSAGE.build_error()
-    with database.transaction():
+    with context.database.transaction():
         yield
         if known and known.time == new.time and known.text != new.text:
-            database.write("DELETE FROM superseded WHERE time < ?", context.now - MAX_CLOCK_SKEW)
-            database.write("INSERT OR IGNORE INTO superseded VALUES (?, ?)", *_identify(subject, known))
+            replays.forget_superseded(before=context.now - MAX_CLOCK_SKEW)
+            replays.mark_superseded(*_identify(subject, known))
 
 
 def validate_time(time: int, latest: int | None, now: int) -> None:

@@ -5,37 +5,32 @@ from services.relayer.context import Context
 from services.relayer.policy import decline
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, ProjectId
+from zarathustra.core.types import Address
 from zarathustra.relaying.codes import Refusal
 from zarathustra.relaying.messages import MAX_REVOCATIONS, Revocation, SignedCode, require_signer, revocation_digest
 
 
 async def accept_revocation(context: Context, snapshot: Snapshot, request: Revocation) -> None:
     """Record a revocation. Raises Invalid unless the host of a class has signed it."""
-    key, database = (snapshot.project_id, request.code), context.database
+    key, tables = (snapshot.project_id, request.code), context.tables
     require_signer(snapshot.project.owner, revocation_digest(context.chain.deployment, *key), request.signature)
-    if snapshot.has_prize or not snapshot.competition.slots:
+    if not snapshot.is_class:
         raise Invalid(Reason.BAD_ARGUMENT, "join codes can be revoked only in a competition without a prize")
     if not context.will_finish(snapshot):
         context.require_served(snapshot)
     is_link = await context.chain.holdout.fetch_code_account(*key) == request.code
-    if database.read_value("SELECT count(*) FROM revocations WHERE project = ? AND code != ?", *key) >= MAX_REVOCATIONS:
+    others = [one for one in tables.invitations.list_revocations(snapshot.project_id) if one.code != request.code]
+    if len(others) >= MAX_REVOCATIONS:
         raise decline(f"the relayer replaces at most {MAX_REVOCATIONS} join links in a class")
-    with database.transaction():
-        database.write("INSERT OR IGNORE INTO revocations VALUES (?, ?, ?)", *key, request.signature)
-        database.write("DELETE FROM joins WHERE project = ? AND code = ?", *key)
+    with context.database.transaction():
+        tables.invitations.revoke(snapshot.project_id, request)
         if is_link:  # free the name for the new link; any other account is not the host's to rename
-            database.write("UPDATE names SET name = '', normalized = NULL WHERE account = ?", request.code)
-
-
-def list_revocations(context: Context, project_id: ProjectId) -> tuple[Revocation, ...]:
-    query = "SELECT code, signature FROM revocations WHERE project = ? ORDER BY rowid"
-    return tuple(Revocation(*row) for row in context.database.read(query, project_id))
+            tables.names.remove_name(request.code)
 
 
 async def fetch_revoked(context: Context, snapshot: Snapshot) -> set[Address]:
     """Return the revoked codes, which are also their links' accounts, and the accounts that have used them on chain."""
-    codes = tuple(one.code for one in list_revocations(context, snapshot.project_id))
+    codes = tuple(one.code for one in context.tables.invitations.list_revocations(snapshot.project_id))
     return {*codes, *await context.chain.fetch_code_accounts(snapshot, codes)} if codes else set()
 
 

@@ -13,6 +13,7 @@ from typing import Final
 
 from services.relayer.competitions import MAX_CACHED, Competitions, Snapshot
 from services.relayer.database import Database
+from services.relayer.tables.catalog import Tables
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Phase
 from zarathustra.core.reorgs import Header
@@ -27,11 +28,6 @@ MAX_WAIT_SECONDS: Final = 600  # of the chain's time; balances, gas prices and t
 MAX_HEAD_SECONDS: Final = 600  # as in the portal's check of its own node
 DEADLINE_DIVISOR: Final = 8  # a wait takes at most this fraction of the time to a deadline
 CLOSED_SECONDS: Final = 3_600  # between reads of a closed competition, which only a dispute can change
-QUEUED: Final = "SELECT 1 FROM entries WHERE state = 'queued' UNION ALL SELECT 1 FROM choices WHERE state = 'queued'"
-RETRIES: Final = (
-    "SELECT 1 FROM models WHERE project IN running AND retry_at BETWEEN ?1 AND ?2"
-    " UNION ALL SELECT 1 FROM withdrawals WHERE retry_at BETWEEN ?1 AND ?2 LIMIT 1"
-)
 
 
 def compute_next_read(snapshot: Snapshot) -> int:
@@ -73,6 +69,7 @@ class Rounds:
         self.current = Round()
         self._chain = chain
         self._database = database
+        self._tables = Tables(database)
         self._runtime = runtime
         self._latest: Header | None = None
 
@@ -113,14 +110,12 @@ class Rounds:
         if self._latest is None:
             return await self._chain.fetch(project_id)
         await self.clock.probe()
-        if known and self._latest.timestamp_s < known.now + CLOSED_SECONDS and self._is_closed(project_id):
+        is_closed = self._tables.competitions.is_closed(project_id)
+        if known and is_closed and self._latest.timestamp_s < known.now + CLOSED_SECONDS:
             return known
         if (snapshot := current.snapshots.get(project_id)) is None:
             current.watch(snapshot := await self._chain.fetch(project_id))
         return snapshot
-
-    def _is_closed(self, project_id: ProjectId) -> bool:
-        return bool(self._database.read_value("SELECT is_closed FROM competitions WHERE project = ?", project_id))
 
     def _is_retry_due(self) -> bool:
         delay = compute_idle_pause(self.poll_seconds, MAX_IDLE_SECONDS) if self.clock.is_idle else 0
@@ -129,7 +124,10 @@ class Rounds:
         return self.current.has_failed or self._has_queue()
 
     def _has_queue(self) -> bool:
-        return self._database.read_row(f"{QUEUED} LIMIT 1") is not None
+        return bool(self._tables.entries.count_queued() or self._tables.choices.count_queued())
+
+    def _has_retry_between(self, start: int, end: int) -> bool:
+        return any(table.has_retry_between(start, end) for table in (self._tables.models, self._tables.withdrawals))
 
     def _start_round(self) -> None:
         self.current.ended.set()
@@ -141,7 +139,7 @@ class Rounds:
         self._latest = head
         if head.timestamp_s >= self.current.until_time or head.number >= self.current.until_block:
             self.clock.request_head()
-        if before and self.clock.is_idle and self._database.read_row(RETRIES, before.timestamp_s + 1, head.timestamp_s):
+        if before and self.clock.is_idle and self._has_retry_between(before.timestamp_s + 1, head.timestamp_s):
             self.clock.request_head()
         if before and head != before and head.number <= before.number and head.timestamp_s >= before.timestamp_s:
             self._start_round()  # a reorg without a higher block, which the clock takes for a lagging node

@@ -51,13 +51,8 @@ def verify_choice(context: Context, project_id: ProjectId, request: ChoiceReques
     require_signer(request.account, digest, request.relayer_signature)
 
 
-def mark_upgraded(context: Context, account: Address) -> None:
-    """Refuse an account's older messages from now on. It must have a row in `models`, which bounds the table."""
-    context.database.write("INSERT OR IGNORE INTO upgraded_accounts VALUES (?)", account)
-
-
 def require_not_upgraded(context: Context, account: Address) -> None:
-    if context.database.read_row("SELECT 1 FROM upgraded_accounts WHERE account = ?", account):
+    if context.tables.replays.is_upgraded(account):
         raise decline(OUTDATED)
 
 

@@ -10,7 +10,6 @@ import re
 import secrets
 from collections.abc import Awaitable, Callable
 from ipaddress import ip_network
-from sqlite3 import Row
 from typing import Any, Final
 from urllib.parse import urlsplit
 
@@ -18,6 +17,7 @@ from services.relayer.context import Context, DailyQuota
 from services.relayer.hosts import Hosts
 from services.relayer.policy import decline
 from services.relayer.revisions import Revision, replacing
+from services.relayer.tables.subscriptions import Message, Subscription
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.keccak import keccak
@@ -52,7 +52,7 @@ class Subscriptions:
     def __init__(self, context: Context, session: HttpClient, send_mail: SendMail | None) -> None:
         self.has_email = send_mail is not None
         self._context = context
-        self._database = context.database
+        self._tables = context.tables
         self._hosts = Hosts(context)
         self._session = session
         self._send_mail = send_mail
@@ -66,15 +66,15 @@ class Subscriptions:
         account, target = request.account, request.target
         require_signer(account, self._context.digests.subscription(target, request.time), request.signature)
         is_host = await self._hosts.track(account)
-        known = self._database.read_row("SELECT * FROM subscriptions WHERE account = ?", account)
-        if not (is_host or self._database.is_entrant(account) or (known and not target)):
+        known = self._tables.subscriptions.find(account)
+        if not (is_host or self._tables.entrants.has_entered_any(account) or (known and not target)):
             raise decline("the relayer sends messages only to its entrants, and to the hosts that it serves")
         is_email = bool(target) and self._validate_target(target)
-        earlier = Revision(known["target"], known["time"]) if known else None
+        earlier = Revision(known.target, known.time) if known else None
         with replacing(self._context, f"subscription {account.hex()}", earlier, Revision(target, request.time)):
-            if known and known["target"] == target and (known["is_confirmed"] or known["time"] == request.time):
-                self._database.write("UPDATE subscriptions SET time = ? WHERE account = ?", request.time, account)
-                return _describe(known["secret"], is_confirmed=known["is_confirmed"] or not target)
+            if known and known.target == target and (known.is_confirmed or known.time == request.time):
+                self._tables.subscriptions.save(known._replace(time=request.time))
+                return _describe(known.secret, is_confirmed=known.is_confirmed or not target)
             self._clients.take(client)
             return self._save(request, is_email=is_email)
 
@@ -87,9 +87,8 @@ class Subscriptions:
         secret = (
             SECRET_PREFIX + base64.b64encode(secrets.token_bytes(32)).decode() if is_webhook else secrets.token_hex(24)
         )
-        values = account, target, request.time, secret, is_webhook
-        self._database.write("INSERT OR REPLACE INTO subscriptions VALUES (?, ?, ?, ?, ?)", *values)
-        self._database.write("DELETE FROM outbox WHERE account = ? AND kind = ?", account, CONFIRMATION)
+        self._tables.subscriptions.save(Subscription(account, target, request.time, secret, is_confirmed=is_webhook))
+        self._tables.subscriptions.delete_messages(account, CONFIRMATION)
         if is_email:
             text = f"Somebody asked for news about the competitions of the account 0x{account.hex()} at this address."
             self.enqueue(account, NO_PROJECT, CONFIRMATION, {"subject": "Confirm your address", "text": text})
@@ -106,68 +105,45 @@ class Subscriptions:
 
     def set_confirmed(self, token: str, *, is_confirmed: bool) -> None:
         """Confirm or delete the e-mail address that was sent this token. Raises Invalid(NOT_FOUND)."""
-        if not self._database.read_row("SELECT 1 FROM subscriptions WHERE secret = ? AND target LIKE '%@%'", token):
+        if (known := self._tables.subscriptions.find_by_email_token(token)) is None:
             raise Invalid(Reason.NOT_FOUND, "this link is no longer valid")
-        statement = "UPDATE subscriptions SET is_confirmed = ?1, target = iif(?1, target, '') WHERE secret = ?2"
-        self._database.write(statement, is_confirmed, token)
-
-    def is_waiting(self, account: Address, project_id: ProjectId, kind: str) -> bool:
-        """Return whether an account has subscribed, and has had no message of this kind for a competition."""
-        query = (
-            "SELECT 1 FROM subscriptions WHERE is_confirmed AND account = ?1"
-            " AND NOT EXISTS (SELECT 1 FROM outbox WHERE (account, project, kind) = (?1, ?2, ?3))"
-        )
-        return self._database.read_row(query, account, project_id, kind) is not None
-
-    def list_waiting(self, project_id: ProjectId, kind: str) -> list[Address]:
-        """Return the competition's subscribers who have had no message of this kind."""
-        rows = self._database.read(
-            "SELECT account FROM subscriptions WHERE is_confirmed"
-            " AND account IN (SELECT account FROM entrants WHERE project = ?1)"
-            " AND account NOT IN (SELECT account FROM outbox WHERE project = ?1 AND kind = ?2)",
-            *(project_id, kind),
-        )
-        return [row[0] for row in rows]
+        target = known.target if is_confirmed else ""
+        self._tables.subscriptions.save(known._replace(target=target, is_confirmed=is_confirmed))
 
     def enqueue(self, account: Address, project_id: ProjectId, kind: str, data: dict[str, Any]) -> None:
         """Put a message into the outbox, unless the account has had one of this kind for this competition.
 
         A kind that can recur has an identifier after a space.
         """
-        values = account, project_id, kind, json.dumps(data), self._context.now
-        self._database.write("INSERT OR IGNORE INTO outbox VALUES (?, ?, ?, ?, 0, ?)", *values)
+        self._tables.subscriptions.add_message(account, project_id, kind, data, self._context.now)
 
     async def step(self) -> None:
         """Send the messages that are due."""
-        query = "SELECT * FROM outbox JOIN subscriptions USING (account) WHERE due <= ? ORDER BY attempts, due LIMIT ?"
         while not self._context.runtime.stop.is_set() and (
-            due := self._database.read(query, self._context.now, MAX_SENDING)
+            due := self._tables.subscriptions.list_due(self._context.now, MAX_SENDING)
         ):
             await asyncio.gather(*map(self._attempt, due))
 
-    async def _attempt(self, message: Row) -> None:
-        attempts, due, result = message["attempts"] + 1, None, "sent"
+    async def _attempt(self, message: Message) -> None:
+        attempts, due, result = message.attempts + 1, None, "sent"
         try:
             await self._deliver(message)
         except (ZarathustraError, ValueError):  # the latter from a URL; not logged, because that is personal data
             result = "failed"
             due = self._context.now + int(BACKOFF.compute_delay(attempts)) if attempts < MAX_ATTEMPTS else None
         self._sent.labels(result=result).inc()
-        self._database.write(
-            "UPDATE outbox SET attempts = ?, due = ? WHERE (account, project, kind) = (?, ?, ?)",
-            *(attempts, due, message["account"], message["project"], message["kind"]),
-        )
+        self._tables.subscriptions.save_attempt(message, attempts, due)
 
-    async def _deliver(self, message: Row) -> None:
-        kind, target, data = message["kind"], message["target"], json.loads(message["data"])
-        if not target or not (message["is_confirmed"] or kind == CONFIRMATION):
+    async def _deliver(self, message: Message) -> None:
+        kind, target, data = message.kind, message.target, json.loads(message.data)
+        if not target or not (message.is_confirmed or kind == CONFIRMATION):
             return
-        if message["secret"].startswith(SECRET_PREFIX):
-            identifier = keccak(message["account"] + f"{message['project']} {kind}".encode()).hex()[:32]
-            webhook = Webhook(self._session, target, Secret(message["secret"]), get_time_s=lambda: self._context.now)
+        if message.secret.startswith(SECRET_PREFIX):
+            identifier = keccak(message.account + f"{message.project} {kind}".encode()).hex()[:32]
+            webhook = Webhook(self._session, target, Secret(message.secret), get_time_s=lambda: self._context.now)
             await webhook.send(Notification(identifier, kind.split()[0], is_retracted=False, data=data))
         elif self._send_mail is not None:
-            link = f"{(self._context.settings.public_url or '').rstrip('/')}/v1/subscriptions/{message['secret']}"
+            link = f"{(self._context.settings.public_url or '').rstrip('/')}/v1/subscriptions/{message.secret}"
             action = "If that was you, confirm it here" if kind == CONFIRMATION else "To stop these messages"
             await self._send_mail(target, data["subject"], f"{data['text']}\n\n{action}: {link}")
 

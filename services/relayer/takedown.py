@@ -8,7 +8,7 @@ from services.relayer.context import Context
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.policy import decline
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.relaying.messages import MEMBER_SEPARATOR, normalize_name
+from zarathustra.relaying.messages import normalize_name
 from zarathustra.runtime.denylist import Denylist, open_denylist
 from zarathustra.store.unixfs import compute_cid
 
@@ -21,7 +21,7 @@ class Takedowns:
     def __init__(self, context: Context, leaderboards: Leaderboards) -> None:
         self._denylist = open_denylist(context.settings, context.runtime.metrics)
         self._leaderboards = leaderboards
-        self._database = context.database
+        self._tables = context.tables
         self._removed_names = frozenset[str]()
 
     @property
@@ -58,12 +58,12 @@ class Takedowns:
 
     def _remove_names(self, listed: frozenset[str]) -> None:
         """Blank names, and keep their times against replays. A team's list is signed as a whole, so all of it goes."""
-        for account, name in self._database.read("SELECT account, name FROM names"):
+        for account, name in self._tables.names.list_names().items():
             if _has_listed_name(listed, account, [name]):
-                self._database.write("UPDATE names SET name = '', normalized = NULL WHERE account = ?", account)
-        for account, members in self._database.read("SELECT account, members FROM teams"):
-            if _has_listed_name(listed, account, members.split(MEMBER_SEPARATOR)):
-                self._database.write("UPDATE teams SET members = '' WHERE account = ?", account)
+                self._tables.names.remove_name(account)
+        for team in self._tables.names.list_teams():
+            if _has_listed_name(listed, team.account, team.names):
+                self._tables.names.remove_team(team.account)
 
 
 def _has_listed_name(listed: frozenset[str], account: Address, names: Iterable[str]) -> bool:

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 
 from services.relayer.database import Database
 from services.relayer.policy import Purpose, Spending
+from services.relayer.tables.ledger import LedgerTables
 from services.relayer.turns import Turns
 from zarathustra.chain.abi import Contract, encode_call
 from zarathustra.chain.contracts import COIN
@@ -81,7 +82,7 @@ class Wallet:
     ) -> None:
         self.budget = budget
         self._rpc = rpc
-        self._database = database
+        self._ledger = LedgerTables(database)
         self._runtime = runtime
         self.max_price = max_price
         max_fee = Wei(DUTY_PRICE_FACTOR * max_price)
@@ -128,23 +129,18 @@ class Wallet:
 
     def get_spending(self, project_id: ProjectId | None = None) -> Spending:
         """Return the cost of the last 24 hours' transactions, except prepaid registrations."""
-        (sums,) = self._database.read(
-            "SELECT sum(gwei), sum(gwei * (purpose = ?1)), sum(gwei * (purpose = ?1 AND project IS ?2)) FROM gas"
-            " WHERE time > ?3 AND purpose != ?4",
-            *(Purpose.REGISTRATION, project_id, self._runtime.now_ms() // 1000 - DAY, Purpose.PREPAID),
-        )
-        return Spending(*(GWEI * (gwei or 0) for gwei in sums))
+        sums = self._ledger.sum_unpaid_gwei(self._runtime.now_ms() // 1000 - DAY, project_id)
+        return Spending(*(GWEI * gwei for gwei in sums))
 
     def sum_costs(self, project_id: ProjectId, *purposes: Purpose) -> int:
         """Return what a competition's transactions for these purposes have cost."""
-        rows = self._database.read("SELECT purpose, sum(gwei) FROM gas WHERE project = ? GROUP BY purpose", project_id)
-        return GWEI * sum(int(gwei) for purpose, gwei in rows if purpose in purposes)
+        return GWEI * self._ledger.sum_gwei(project_id, purposes)
 
     def choose_purpose(self, project_id: ProjectId, cost: int) -> Purpose:
         """Return whether a competition's payments still cover registrations of this cost, or the budget must."""
-        payments = self._database.read("SELECT gas_credit FROM payments WHERE project = ?", project_id)
+        credit = self._ledger.sum_payments(project_id).gas_credit
         used = self.sum_costs(project_id, Purpose.PREPAID)
-        return Purpose.PREPAID if used + cost <= sum(int(row[0]) for row in payments) else Purpose.REGISTRATION
+        return Purpose.PREPAID if used + cost <= credit else Purpose.REGISTRATION
 
     async def prepare_payment(
         self, project_id: ProjectId, purpose: Purpose, token: Address, payee: Address, amount: Wei
@@ -207,7 +203,8 @@ class Wallet:
                 await self._correct_charge(order, receipt)
         self._sent.labels(function=function).inc()
         self._runtime.log.info("Transaction mined", function=function, project_id=project_id, gas=receipt.gas_used)
-        if 0 < (paid := self._database.sum_payments(project_id)) < (spent := self.sum_costs(project_id, *Purpose)):
+        paid, spent = self._ledger.sum_payments(project_id).amount, self.sum_costs(project_id, *Purpose)
+        if 0 < paid < spent:
             amounts = {"paid": ETH.format(paid), "spent": ETH.format(spent)}
             self._runtime.log.warning("Gas has cost more than the host paid", project_id=project_id, **amounts)
         return receipt
@@ -219,17 +216,13 @@ class Wallet:
             raise Retry(Reason.GAS_CAP, TOO_EXPENSIVE)
         order.nonce = intent.nonce
         with suppress(*([] if order.purpose.is_registration else [Retry])):  # a full disk must not cost a prize
-            self._database.write(
-                "INSERT INTO gas VALUES (?, ?, ?, ?, ?) ON CONFLICT (nonce) DO UPDATE SET time = excluded.time,"
-                " purpose = excluded.purpose, project = excluded.project, gwei = max(gwei, excluded.gwei)",
-                *(intent.nonce, self._runtime.now_ms() // 1000, order.purpose, order.project_id),
-                _to_gwei(intent.gas * intent.fees.max_fee),
-            )
+            now, gwei = self._runtime.now_ms() // 1000, _to_gwei(intent.gas * intent.fees.max_fee)
+            self._ledger.charge_gas(intent.nonce, now, order.purpose, order.project_id, gwei)
 
     async def _correct_charge(self, order: _Order, receipt: Receipt) -> None:
         sent = format_data(receipt.transaction_hash)
         price = await self._rpc.call("eth_getTransactionReceipt", sent, parse=_parse_gas_price)
-        self._database.write("UPDATE gas SET gwei = ? WHERE nonce = ?", _to_gwei(receipt.gas_used * price), order.nonce)
+        self._ledger.correct_gas(order.nonce, _to_gwei(receipt.gas_used * price))
 
 
 def _build(contract: Contract, function: str, arguments: tuple[object, ...], value: Wei) -> Transaction:

@@ -6,14 +6,14 @@ Otherwise it sends a signed withdrawal. A failed transfer is tried again until t
 
 import asyncio
 from contextlib import suppress
-from sqlite3 import Row
 from typing import Final, NamedTuple
 
 from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.models import Models
 from services.relayer.policy import Purpose, decline
+from services.relayer.tables.models import Models
+from services.relayer.tables.withdrawals import PROMPT_TRANSFERS, Delivery
 from services.relayer.wallet import DAY
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.holdout import require_holdout
@@ -28,8 +28,7 @@ from zarathustra.relaying.messages import PayeeRequest, WithdrawalRequest, requi
 from zarathustra.relaying.responses import WithdrawalState
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 
-# An entrant could make each transaction revert, or change its payee again and again, at the relayer's expense.
-PROMPT_TRANSFERS: Final = 3  # further ones wait for a day, then two, then four
+# An entrant could change its payee again and again, at the relayer's expense.
 MAX_PAYEES: Final = 10  # transactions for an account in a day
 IDLE_SECONDS: Final = 600  # between simulations of a failing transfer, once its competition is closed
 
@@ -64,6 +63,7 @@ class Withdrawals:
         self._context = context
         self._chain = context.chain
         self._database = context.database
+        self._tables = context.tables
 
     async def accept(self, snapshot: Snapshot, request: WithdrawalRequest) -> None:
         """Keep a withdrawal until the prize is paid. It replaces the account's earlier one."""
@@ -104,14 +104,8 @@ class Withdrawals:
 
     def _save(self, project_id: ProjectId, account: Address, *, request: str = "", payee: str = "") -> None:
         with self._database.transaction():
-            self._database.track(project_id)
-            self._database.write(
-                "INSERT INTO withdrawals (project, account, request, payee, state) VALUES (?1, ?2, ?3, ?4, ?5)"
-                " ON CONFLICT (project, account) DO UPDATE SET request = iif(?3 = '', request, ?3),"
-                " payee = iif(?4 = '', payee, ?4), state = ?5, detail = '',"
-                " retry_at = iif(transactions < ?6, 0, coalesce(retry_at, 0))",
-                *(project_id, account, request, payee, WithdrawalState.WAITING, PROMPT_TRANSFERS),
-            )
+            self._tables.competitions.track(project_id)
+            self._tables.withdrawals.save(project_id, account, request=request, payee=payee)
 
     async def _require_prospect(self, snapshot: Snapshot, account: Address) -> None:
         if snapshot.phase.is_over:
@@ -119,28 +113,24 @@ class Withdrawals:
                 raise decline("the relayer sends withdrawals only for a competition's winner")
             if not await self._chain.fetch_credit(snapshot, account):
                 raise Invalid(Reason.NO_REWARD, "the prize has already been withdrawn")
-        elif not self._models.select(snapshot.project_id, "account = ? LIMIT 1", account):
+        elif not self._models.list_of_account(snapshot.project_id, account):
             raise decline("before the verdict, the relayer takes an address only together with an entry")
 
     async def fetch_state(self, snapshot: Snapshot, account: Address) -> tuple[WithdrawalState, str, Address | None]:
         """Return the progress of an account's prize, an explanation, and the address that it goes to."""
-        row, signed = self._find(snapshot, account), self._find_payee(snapshot, account)
+        row, signed = self._tables.withdrawals.find(snapshot.project_id, account), self._find_payee(snapshot, account)
         if row is None or (snapshot.phase.is_over and snapshot.winner != account):
             return WithdrawalState.NONE, "", None
         current = await self._chain.holdout.fetch_payee(snapshot.project_id, account)
         is_pending = signed and signed.payee.sequence > current.sequence and not snapshot.phase.is_over
         to = signed.payee.address if signed and is_pending else current.address
-        if to == account and row["request"]:
-            to = decode(WithdrawalRequest, row["request"]).to
-        return WithdrawalState(row["state"]), row["detail"], to
-
-    def _find(self, snapshot: Snapshot, account: Address | None) -> Row | None:
-        query = "SELECT * FROM withdrawals WHERE project = ? AND account = ?"
-        return self._database.read_row(query, snapshot.project_id, account)
+        if to == account and row.request:
+            to = decode(WithdrawalRequest, row.request).to
+        return WithdrawalState(row.state), row.detail, to
 
     def _find_payee(self, snapshot: Snapshot, account: Address) -> PayeeRequest | None:
-        row = self._find(snapshot, account)
-        return decode(PayeeRequest, row["payee"]) if row and row["payee"] else None
+        row = self._tables.withdrawals.find(snapshot.project_id, account)
+        return decode(PayeeRequest, row.payee) if row and row.payee else None
 
     async def set_payee(self, snapshot: Snapshot, account: Address) -> None:
         """Put an account's signed payee on chain, unless it is there. Raises Invalid if the contract rejects it."""
@@ -174,8 +164,7 @@ class Withdrawals:
         return not is_change and any(one.author == account for one in self._context.list_own_claims(snapshot).values())
 
     async def step(self) -> None:
-        waiting = self._database.read("SELECT DISTINCT project FROM withdrawals WHERE retry_at IS NOT NULL")
-        await self._context.attend([row[0] for row in waiting], self._deliver)
+        await self._context.attend(self._tables.withdrawals.list_busy_projects(), self._deliver)
 
     async def _deliver(self, snapshot: Snapshot) -> None:
         project_id = snapshot.project_id
@@ -184,27 +173,22 @@ class Withdrawals:
                 with suppress(Invalid):
                     await self.set_payee(snapshot, account)
             return
-        if project_id not in self._database.list_open():  # until then, a reorg can undo anything
-            statement = "DELETE FROM withdrawals WHERE project = ? AND account IS NOT ?"
-            self._database.write(statement, project_id, snapshot.winner)
-        row = self._find(snapshot, snapshot.winner)
-        if row is None or row["retry_at"] is None or row["retry_at"] > snapshot.now:
+        if self._tables.competitions.is_closed(project_id):  # until then, a reorg can undo anything
+            self._tables.withdrawals.delete_losers(project_id, snapshot.winner)
+        row = self._tables.withdrawals.find(snapshot.project_id, snapshot.winner)
+        if row is None or row.retry_at is None or row.retry_at > snapshot.now:
             return
-        if row["transactions"] and row["state"] != WithdrawalState.SENT:
+        if row.transactions and row.state != WithdrawalState.SENT:
             await self._bonds.require_affordable(snapshot, gas_costs.FOREIGN_GAS_CAP)
         result = await self._pay(snapshot, row)
         if result.was_sent:
-            self._database.postpone_closing(project_id, snapshot.block)
-        is_closed = project_id not in self._database.list_open()  # another job may have closed it meanwhile
-        transactions = row["transactions"] + result.was_sent
+            self._tables.competitions.postpone_closing(project_id, snapshot.block)
+        is_closed = self._tables.competitions.is_closed(project_id)  # another job may have closed it meanwhile
+        transactions = row.transactions + result.was_sent
         retry_at = schedule_transfer(result, transactions, snapshot.now, is_closed=is_closed)
-        values = transactions, result.state, result.detail, retry_at
-        if values != (row["transactions"], row["state"], row["detail"], row["retry_at"]):
-            self._database.write(  # a request that has replaced this one meanwhile keeps waiting
-                "UPDATE withdrawals SET transactions = ?1, state = iif(request = ?5, ?2, state), detail = ?3,"
-                " retry_at = iif(request = ?5, ?4, coalesce(?4, 0)) WHERE project = ?6 AND account = ?7",
-                *(*values, row["request"], project_id, row["account"]),
-            )
+        updated = row._replace(transactions=transactions, state=result.state, detail=result.detail, retry_at=retry_at)
+        if updated != row:
+            self._tables.withdrawals.save_progress(updated)
 
     def _list_contenders(self, snapshot: Snapshot) -> set[Address]:
         """Return the accounts whose payee is due. Any payer's claim could win for them while the relayer is down."""
@@ -217,10 +201,10 @@ class Withdrawals:
             claims.append(snapshot.claims[snapshot.competition.best])
         return {claim.author for claim in claims}
 
-    async def _pay(self, snapshot: Snapshot, row: Row) -> Transfer:
-        payee = await self._chain.holdout.fetch_payee(snapshot.project_id, row["account"])
-        if row["request"] and payee.address == row["account"]:
-            return await self._withdraw(snapshot, decode(WithdrawalRequest, row["request"]))
+    async def _pay(self, snapshot: Snapshot, row: Delivery) -> Transfer:
+        payee = await self._chain.holdout.fetch_payee(snapshot.project_id, row.account)
+        if row.request and payee.address == row.account:
+            return await self._withdraw(snapshot, decode(WithdrawalRequest, row.request))
         if not payee.sequence:
             why = "the prize was credited to the account itself: run `zarathustra account withdraw`"
             return Transfer(WithdrawalState.FAILED, why)

@@ -7,9 +7,6 @@ from typing import Final
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
 
-LATER_CHOICE: Final = "the account has signed a later choice"  # a refusal after which clients try again
-REVOKED: Final = "the host has replaced this join link: ask for your new one"
-ENCRYPTING_PROTOCOL: Final = 2  # of 0.5.0: adds quotes, encrypted entries, payees and invitations
 PROTOCOL: Final = 3  # adds signed terms, picks, and uploads ahead of an invited account's choice
 
 
@@ -81,6 +78,7 @@ class Entry:
     `needs_model` means that the relayer could not decrypt it, so its author must send it again after the release.
     `replaced` is set in the response to an upload: the commitment whose model the relayer deleted to make room.
     That model `is_dropped` from then on. `sequence` and `public_score` decide which ones are kept.
+    `problem` is the code of a `Problem`, or empty. Relayers up to 0.6.0 omit it. `detail` is only for display.
     """
 
     commitment: bytes
@@ -93,6 +91,7 @@ class Entry:
     is_dropped: bool = False
     sequence: int = 0
     public_score: Micro | None = None
+    problem: str = ""
 
 
 class WithdrawalState(StrEnum):

@@ -9,9 +9,10 @@ import pytest
 
 from services.relayer.board_rows import name_predictions
 from services.relayer.database import FILE_NAME, Database
-from services.relayer.model import NOT_CHOSEN, REPLACED, UNREADABLE, WRONG_KEY
 from services.relayer.settings import Settings
+from services.relayer.tables.models import Models
 from zarathustra.core.errors import Invalid
+from zarathustra.relaying.codes import Problem
 
 
 def open_database(folder, identity=b"key"):
@@ -96,20 +97,26 @@ def test_version_1_is_upgraded_to_the_current_tables_with_its_amounts(tmp_path):
 @pytest.mark.parametrize(
     ("stored", "problem"),
     [
-        ("the relayer has replaced this model with a later one", REPLACED),
-        ("the relayer has replaced this entry with a later one", REPLACED),
-        ("the encrypted file does not contain the registered model", UNREADABLE),
-        ("the encrypted file does not contain the registered entry", UNREADABLE),
-        ("this entry is not one of those that count", NOT_CHOSEN),
-        ("the released test set does not contain the key that decrypts the entry", WRONG_KEY),
+        ("the relayer has replaced this model with a later one", Problem.REPLACED),
+        ("the relayer has replaced this entry with a later one", Problem.REPLACED),
+        ("the encrypted file does not contain the registered model", Problem.UNREADABLE),
+        ("the encrypted file does not contain the registered entry", Problem.UNREADABLE),
+        ("this entry is not one of those that count", Problem.NOT_CHOSEN),
+        ("the released test set does not contain the key that decrypts the entry", Problem.WRONG_KEY),
+        ("the model was not registered before the deadline", Problem.NOT_REGISTERED),
+        ("the model does not fit the project: wrong shape", Problem.INVALID),
+        ("", Problem.NONE),
     ],
 )
-def test_stored_problems_are_recognized_after_an_upgrade(tmp_path, stored, problem):
-    with open_database(tmp_path) as database:
-        database.write(
-            "INSERT INTO models (min_gain, signature, is_early, sender, file, cid, salt, obstacle, attempts, problem)"
-            " VALUES (1, x'', 1, x'', '', '', x'', '', 0, ?)",
-            stored,
-        )
-    with open_database(tmp_path) as database:
-        assert database.read_value("SELECT problem FROM models") == problem
+@pytest.mark.parametrize("version", [1, 2, 3])
+def test_stored_sentences_become_codes(tmp_path, version, stored, problem):
+    with closing(sqlite3.connect(tmp_path / FILE_NAME)) as old, old:
+        old.executescript(f"BEGIN; {Path(__file__).with_name(f'schema_{version}.sql').read_text()}")
+        required = old.execute("SELECT name FROM pragma_table_info('models') WHERE `notnull`")
+        row = {name: 0 for (name,) in required} | {"project": 1, "account": b"a", "commitment": b"c", "problem": stored}
+        old.execute(f"INSERT INTO models ({', '.join(row)}) VALUES (:{', :'.join(row)})", row)  # noqa: S608
+    for _start in range(2):
+        with open_database(tmp_path) as database, open_database(tmp_path / "new") as new:
+            assert list_columns(database) == list_columns(new)
+            model = Models(database).find(1, b"a", b"c")
+            assert (model.problem, model.problem_detail) == (problem, stored if problem is Problem.INVALID else "")

@@ -1,0 +1,55 @@
+"""The tables `names` and `teams`."""
+
+from services.relayer.database import Queries
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.messages import NameRequest, TeamRequest, normalize_name
+
+
+class NameTables(Queries):
+    """Display names and team members. A removed one leaves an empty row, whose time stops replays."""
+
+    def save_name(self, request: NameRequest) -> None:
+        values = request.account, request.name, normalize_name(request.name) or None, request.time, request.signature
+        self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
+
+    def remove_name(self, account: Address) -> None:
+        self._database.write("UPDATE names SET name = '', normalized = NULL WHERE account = ?", account)
+
+    def find_name(self, account: Address) -> NameRequest | None:
+        row = self._database.read_row("SELECT account, name, time, signature FROM names WHERE account = ?", account)
+        return None if row is None else NameRequest(*row)
+
+    def is_taken(self, name: str, account: Address) -> bool:
+        """Return whether another account has reserved a name, in any spelling."""
+        query = "SELECT 1 FROM names WHERE normalized = ? AND account != ?"
+        return self._database.has_row(query, normalize_name(name), account)
+
+    def list_signed_names(self) -> tuple[NameRequest, ...]:
+        rows = self._database.read("SELECT account, name, time, signature FROM names WHERE name != ''")
+        return tuple(NameRequest(*row) for row in rows)
+
+    def list_names(self) -> dict[Address, str]:
+        return self._database.read_pairs("SELECT account, name FROM names")
+
+    def list_entrant_names(self, project_id: ProjectId) -> dict[Address, str]:
+        query = "SELECT account, name FROM names WHERE account IN (SELECT account FROM entrants WHERE project = ?)"
+        return self._database.read_pairs(query, project_id)
+
+    def count_names(self) -> int:
+        return int(self._database.read_value("SELECT count(*) FROM names"))
+
+    def save_team(self, request: TeamRequest) -> None:
+        self._database.write("INSERT OR REPLACE INTO teams VALUES (?, ?, ?, ?)", *vars(request).values())
+
+    def remove_team(self, account: Address) -> None:
+        self._database.write("UPDATE teams SET members = '' WHERE account = ?", account)
+
+    def find_team(self, account: Address) -> TeamRequest | None:
+        row = self._database.read_row("SELECT * FROM teams WHERE account = ?", account)
+        return None if row is None else TeamRequest(*row)
+
+    def list_teams(self) -> tuple[TeamRequest, ...]:
+        return tuple(TeamRequest(*row) for row in self._database.read("SELECT * FROM teams WHERE members != ''"))
+
+    def count_teams(self) -> int:
+        return int(self._database.read_value("SELECT count(*) FROM teams"))

@@ -14,7 +14,7 @@ help:
 prepare: ## install everything, locked by hash (a second run does nothing)
 	@$(PREPARE) --checks
 
-packages: # what the product needs, without torch and the Solidity tools
+packages: ## install only what the product needs, without torch and the Solidity tools
 	@$(PREPARE)
 
 demo: packages ## run a competition on real data, and f(x) = x² with lying operators

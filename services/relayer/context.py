@@ -78,6 +78,15 @@ class Context:
         tables = self.tables.models, self.tables.entries, self.tables.choices
         return any(table.has_any(snapshot.project_id) for table in tables)
 
+    async def fetch_host_grades(self, snapshot: Snapshot) -> bool:
+        """Return whether this is a class that its host grades. The rule is saved, because gateways evict metadata."""
+        if not snapshot.is_class:
+            return False
+        if (host_grades := self.tables.classes.get_host_grades(snapshot.project_id)) is None:
+            host_grades = (await self.chain.fetch_published_metadata(snapshot)).host_grades
+            self.tables.classes.save_rule(snapshot.project_id, host_grades=host_grades)
+        return host_grades
+
     async def require_consent(self, snapshot: Snapshot, account: Address, digest: Digest, signature: bytes) -> None:
         """Raise Invalid(RELAYER_DECLINED) if the contract would not take a smart account's signature."""
         if await self.chain.rejects_signature(snapshot, account, digest, signature):

@@ -30,7 +30,7 @@ from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitect
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.release_key import OVERHEAD_BYTES
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.relaying.codes import Problem
+from zarathustra.relaying.codes import Problem, Refusal
 from zarathustra.relaying.messages import ClaimRequest, EncryptedRequest, require_signer
 from zarathustra.relaying.responses import Entry
 from zarathustra.runtime.rate_limits.per_client import name_site
@@ -77,6 +77,7 @@ class Intake:
         commitment = self._context.digests.commitment(snapshot.project_id, request.account, cid, salt)
         verify_plain(self._context, snapshot.project_id, request, commitment)
         model = replace(self._build(snapshot, request, commitment, request.signature, client), cid=cid, salt=salt)
+        await self._apply_class_rule(snapshot, model)
         if self._update_known(model):
             return self._describe(snapshot, model)
         architecture = await self._admit(snapshot, model)
@@ -99,6 +100,7 @@ class Intake:
         model = replace(self._build(snapshot, request, commitment, request.claim_signature, client), work=request.work)
         model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
         model = replace(model, public_score=request.public_score if request.sequence else None)
+        await self._apply_class_rule(snapshot, model)
         if self._update_known(model):
             return self._describe(snapshot, model)
         architecture = await self._admit(snapshot, model)
@@ -139,6 +141,15 @@ class Intake:
             sequence=request.sequence,
             stored_at=self._context.now,
         )
+
+    async def _apply_class_rule(self, snapshot: Snapshot, model: Model) -> None:
+        """Refuse a private entry in a class that its host grades, and save the key with which she gets plain ones."""
+        if not await self._context.fetch_host_grades(snapshot):
+            return
+        can_submit_again = snapshot.phase is Phase.REGISTRATION  # later, a refusal would cost the student's grade
+        if model.is_private and can_submit_again:
+            raise Refusal.PRIVATE_ENTRY.build_error()
+        await self._save_public_key(snapshot)
 
     def _update_known(self, model: Model) -> bool:
         """Apply a repeated upload's terms, and return True, if the relayer does not need the file again."""

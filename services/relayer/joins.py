@@ -34,6 +34,8 @@ async def accept_join(context: Context, snapshot: Snapshot, request: JoinRequest
         raise decline(f"{ACCOUNTS_PER_CODE} other accounts have tried this join code: use one of them")
     if others >= ACCOUNTS_PER_CODE * context.settings.entries_per_competition:  # a host can issue any number of codes
         raise decline("the relayer takes no more entrants in this competition")
+    if snapshot.is_class:
+        context.tables.classes.add(project_id)
     context.tables.invitations.add_join(project_id, account, code)
 
 

@@ -134,9 +134,9 @@ class Leaderboards:
         return Board(rows, snapshot.competition.is_released, self.list_rows(snapshot), baseline)
 
     def list_rows(self, snapshot: Snapshot) -> tuple[BoardRow, ...]:
-        names = self._tables.names.list_entrant_names(snapshot.project_id)
         rows = self._boards.list_rows(snapshot.project_id)
-        return rank_board(replace(row, name=names.get(row.account, "")) for row in rows)
+        names = self._tables.names.list_shown_names((row.account for row in rows), is_class=snapshot.is_class)
+        return rank_board(replace(row, name=names[row.account]) for row in rows)
 
     def read_published(self, snapshot: Snapshot, account: Address | None) -> bytes:
         """Return an account's predictions, or the labels. Raises Invalid(WRONG_PHASE) while they are secret."""

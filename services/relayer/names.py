@@ -1,4 +1,8 @@
-"""Display names, which are unique at one relayer, and team members. They prove nothing about who holds an account."""
+"""Display names and team members. They prove nothing about who holds an account.
+
+A name is unique at one relayer. A student has a new account in each class, so she may reuse a name that no classmate
+has. Anybody can host a class, so a reused name is shown only in classes.
+"""
 
 import unicodedata
 from typing import Final
@@ -47,7 +51,10 @@ class DisplayNames:
         known = Revision(earlier.name, earlier.time) if earlier else None
         if known == (new := Revision(request.name, request.time)):  # a replay must not use up the author's quota
             return
-        if self._tables.names.is_taken(request.name, account):
+        is_unique = not self._tables.names.is_taken(request.name, account)
+        may_reuse = self._tables.classes.has_student(account)
+        classmates = map(normalize_name, self._tables.names.list_classmate_names(account))
+        if not (is_unique or may_reuse) or normalize_name(request.name) in classmates:
             raise Invalid(Reason.BAD_ARGUMENT, f"the name {request.name} is taken")
         if any(map(_mixes_scripts, request.name.split())):
             raise Invalid(Reason.BAD_ARGUMENT, "a word in a name must not mix Latin, Cyrillic and Greek letters")
@@ -56,7 +63,7 @@ class DisplayNames:
             raise decline("the relayer takes no more names")
         with replacing(self._context, f"name {account.hex()}", known, new):
             self._take_quota(account, client)
-            self._tables.names.save_name(request)
+            self._tables.names.save_name(request, is_unique=is_unique)
 
     def accept_team(self, request: TeamRequest, client: str) -> None:
         """Set or remove the names of the people who share an account. Raises Invalid if they are malformed."""
@@ -83,7 +90,8 @@ class DisplayNames:
         return Teams(self._tables.names.list_teams())
 
     def list_names(self) -> Names:
-        return Names(self._tables.names.list_signed_names())
+        names = self._tables.names
+        return Names(names.list_signed_names(are_unique=True), names.list_signed_names(are_unique=False))
 
 
 def _mixes_scripts(word: str) -> bool:

@@ -90,7 +90,7 @@ class Rankings:
         ]
         revoked = await fetch_revoked(self._context, snapshot)
         results = [one for one in results if one.account not in revoked]
-        names = self._tables.names.list_names()
+        names = self._tables.names.list_shown_names({one.account for one in results}, is_class=snapshot.is_class)
         rows = rank_results(results, self._leaderboards.list_rows(snapshot), names, winner)
         links = self._tables.results.list_code_links(snapshot.project_id)
         return Ranking(

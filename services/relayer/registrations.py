@@ -12,6 +12,7 @@ from services.relayer.bonds import Bonds
 from services.relayer.choices import CHOICES_PER_ROUND, CONFIRMATIONS, NOT_INVITED, Choices
 from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import MAX_CONCURRENT, Context, DailyQuota
+from services.relayer.counting import Counting
 from services.relayer.policy import Purpose, decline, find_budget_objection
 from services.relayer.tables.entries import Registration
 from services.relayer.wallet import DAY, TOO_EXPENSIVE, Funds
@@ -35,9 +36,10 @@ PRICE_MARGIN_PERCENT: Final = 125  # gas may get more expensive while an entry w
 class Registrations:
     """The queue of free registrations."""
 
-    def __init__(self, context: Context, bonds: Bonds) -> None:
+    def __init__(self, context: Context, bonds: Bonds, counting: Counting) -> None:
         self.choices = Choices(context)
         self._bonds = bonds
+        self._counting = counting
         self._checked = BoundedDict[ProjectId, BlockHash](MAX_CACHED)  # the block of the last look for reorgs
         self._context = context
         self._database = context.database
@@ -73,7 +75,10 @@ class Registrations:
         self._context.require_served(snapshot)
         if await self.choices.validate(snapshot, request):
             self._require_open(snapshot, await self._context.wallet.fetch_funds(), request.account)
+            self._counting.require_best_kept(snapshot, request)  # nothing is awaited from here until it is queued
             self._choice_quota.take(f"{snapshot.project_id} {request.account.hex()}")
+        if snapshot.is_class:
+            self._tables.classes.add(snapshot.project_id)
         self.choices.enqueue(snapshot.project_id, request)
         await self._bonds.reserve(snapshot)
 

@@ -9,6 +9,7 @@ from services.relayer.announcements import Announcements
 from services.relayer.board_rows import BoardRows
 from services.relayer.bonds import Bonds
 from services.relayer.bookings import Bookings
+from services.relayer.collection import EntryCollection
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.counting import Counting
@@ -24,6 +25,7 @@ from services.relayer.rankings import Rankings
 from services.relayer.registrations import Registrations
 from services.relayer.releases import Releases, UploadTestSet
 from services.relayer.reminders import Reminders
+from services.relayer.retention import Retention
 from services.relayer.scoring import Scorer
 from services.relayer.subscriptions import SendMail, Subscriptions
 from services.relayer.takedown import TAKEN_DOWN, Takedowns
@@ -43,7 +45,7 @@ from zarathustra.system.http_client import HttpClient
 Step = Callable[[], Awaitable[None]]
 
 LOCAL_STEPS: Final = ("messages", "takedowns")  # these do not read the chain, so they wait for no round
-POLLS_BETWEEN: Final = {"gauges": 30, "announcements": 30}  # these read the chain, and are not urgent
+POLLS_BETWEEN: Final = {"gauges": 30, "announcements": 30, "retention": 30}  # these read the chain, but can wait
 
 
 class Relayer:
@@ -63,9 +65,9 @@ class Relayer:
         self.bonds = Bonds(context)
         self.bookings = Bookings(context)
         self.payments = Payments(context, self.bonds, self.bookings)
-        self.registrations = Registrations(context, self.bonds)
         self.models = context.tables.models
         self.counting = Counting(context, self.models)
+        self.registrations = Registrations(context, self.bonds, self.counting)
         self.leaderboards = Leaderboards(context, BoardRows(context, self.counting))
         self.histories = Histories(context, self.registrations, self.models, self.counting)
         self.intake = Intake(context, self.models, self.bonds, self.bookings, self.registrations, self.counting)
@@ -76,6 +78,9 @@ class Relayer:
         self.takedowns = Takedowns(context, self.leaderboards)
         self.names = DisplayNames(context, self.takedowns)
         self.write_ups = WriteUps(context, self.takedowns)
+        self.collection = EntryCollection(context, self.takedowns)
+        retention = Retention(context)
+        reminders = Reminders(context, self.models, self.rankings, self.subscriptions, self.withdrawals, retention)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,
             "releases": self.releases.step,
@@ -83,7 +88,8 @@ class Relayer:
             "lending": Lender(context, self.models, self.bonds).step,
             "duties": Duties(context, self.models, self.bonds, self.withdrawals, upload).step,
             "withdrawals": self.withdrawals.step,
-            "reminders": Reminders(context, self.models, self.rankings, self.subscriptions, self.withdrawals).step,
+            "reminders": reminders.step,
+            "retention": retention.step,
             "announcements": Announcements(context, self.subscriptions, self.takedowns).step,
             "messages": self.subscriptions.step,
             "takedowns": self.takedowns.step,

@@ -6,8 +6,9 @@ from typing import Final
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
+from zarathustra.relaying.relayer_releases import NEWEST
 
-PROTOCOL: Final = 3  # adds signed terms, picks, and uploads ahead of an invited account's choice
+PROTOCOL: Final = NEWEST.protocol
 
 
 @dataclass(frozen=True)

@@ -2,6 +2,7 @@
 
 from services.relayer.database import Database
 from services.relayer.tables.choices import ChoiceTable
+from services.relayer.tables.classes import ClassTable
 from services.relayer.tables.competitions import CompetitionTables
 from services.relayer.tables.entrants import EntrantViews
 from services.relayer.tables.entries import EntryTable
@@ -22,6 +23,7 @@ class Tables:
 
     def __init__(self, database: Database) -> None:
         self.choices = ChoiceTable(database)
+        self.classes = ClassTable(database)
         self.competitions = CompetitionTables(database)
         self.entrants = EntrantViews(database)
         self.entries = EntryTable(database)

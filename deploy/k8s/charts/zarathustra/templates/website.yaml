@@ -5,6 +5,12 @@ strip a prefix nor block a path, except with annotations that differ for each co
 {{- define "zarathustra.caddyfile" -}}
 {
 	admin off
+	log {
+		# A mail scanner can move a join link's secret from the fragment into the path, which errors would log.
+		format filter {
+			request>uri regexp (?i)join-.* join-REDACTED
+		}
+	}
 	persist_config off
 	grace_period 10s
 }

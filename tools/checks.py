@@ -112,6 +112,7 @@ def build_checks() -> list[Check]:
         Check("lint", LINT, (str(BIN / "ruff"), "check", ".")),
         Check("layers", LINT, (str(BIN / "lint-imports"), "--no-cache")),
         Check("C format", LINT, (str(BIN / "clang-format"), "--dry-run", "--Werror", *c_files, *headers)),
+        Check("JavaScript", LINT, (python, "-m", "tools.javascript")),
         Check("protobuf lint", LINT, (str(NODE_BIN / "buf"), "lint", "proto")),
         Check("ABI is of these sources", LINT, (python, "tools/export_abi.py", "--sealed"), CONTRACTS),
         Check("generated code is current", LINT, (python, "-m", "tools.generated")),

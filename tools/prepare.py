@@ -13,6 +13,7 @@ With `--checks` also what only the checks and developers need:
                                     ├─ contracts/node_modules   (cast, forge, solc, OpenZeppelin, buf, solhint)
                                     ├─ examples/by-abi/node_modules   (viem, for the example and its test)
                                     ├─ services/portal/wallet/node_modules   (viem and esbuild: they make `wallet.js`)
+                                    ├─ tools/javascript/node_modules   (Biome and tsc)
                                     ├─ .cache/protoc            (the protobuf compiler)
                                     ├─ .cache/slither           (in an environment of its own: it pins other versions)
                                     └─ .cache/kubernetes        (helm, kubectl, and the schemas of Kubernetes' objects)
@@ -68,6 +69,7 @@ LOCKS = (
     ROOT / "contracts" / "package-lock.json",
     ROOT / "examples" / "by-abi" / "package-lock.json",
     ROOT / "services" / "portal" / "wallet" / "package-lock.json",
+    ROOT / "tools" / "javascript" / "package-lock.json",
     ROOT / "devnet" / "parts" / "anvil_package" / "package-lock.json",
     ROOT / "devnet" / "parts" / "kafka-jars.lock.toml",
     ROOT / "tools" / "protoc.py",
@@ -150,6 +152,7 @@ def install_node_modules() -> None:
     npm_install(ROOT / "contracts")
     npm_install(ROOT / "examples" / "by-abi", "--omit=peer")
     npm_install(ROOT / "services" / "portal" / "wallet")
+    npm_install(ROOT / "tools" / "javascript")
 
 
 def install_slither() -> None:

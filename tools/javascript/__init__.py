@@ -1,0 +1,1 @@
+"""The linter and the type checker for JavaScript, with their settings."""

@@ -3,14 +3,16 @@
 import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final
 from uuid import uuid5
 
+from services.notifier.graded_classes import GradedClasses
 from services.notifier.handlers import Notification
 from services.notifier.message_texts import WORDS, build_link, describe
 from services.notifier.outbox import HOUR_MS, PATIENCE_MS, Message, Outbox
-from services.notifier.reminders import Planned, Reminder, plan_reminders
+from services.notifier.reminders import Planned, ReleaseDue, Reminder, plan_reminders
 from services.notifier.rules import Rules, Subject
 from services.notifier.subjects import BASELINE, Subjects
 from services.notifier.tokens import FetchToken, Tokens
@@ -22,6 +24,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.notifications.announcements import describe_announcement
 from zarathustra.runtime.stopping import pause
+from zarathustra.store.port import ArtefactReader
 from zarathustra.wire.json_view import to_json_value
 
 POLL_SECONDS: Final = 2.0
@@ -48,8 +51,10 @@ class NotificationDispatcher:
         portal_url: str,
         now_ms: Callable[[], int],
         fetch_token: FetchToken | None = None,
+        artefacts: ArtefactReader | None = None,
     ) -> None:
         self._tokens = Tokens(fetch_token, now_ms)
+        self._graded = GradedClasses(subjects.competitions, artefacts, now_ms)
         self._rules = rules
         self._outbox = outbox
         self._subjects = subjects
@@ -59,14 +64,17 @@ class NotificationDispatcher:
         self._remind_from_ms = now_ms() + CATCH_UP_MS
 
     async def on_event(self, notification: Notification, fact: Fact | BusMessage, time_ms: int) -> None:
-        """Read the symbol of the token that an event's project pays in, and then queue the event's messages."""
+        """Read the token symbol and the class's rule that an event's messages need, and then queue those."""
         await self._learn_token(getattr(fact, "project_id", None))
+        if isinstance(fact, CheckEnded | events.CompetitionEnded):
+            await self._graded.learn(fact.project_id)
         self.hear(notification, fact, time_ms)
 
     async def on_tick(self) -> None:
-        """Read the token symbols that the due reminders need, and then queue those. Raises Retry(STORE_FULL)."""
+        """Read the token symbols and rules that due reminders need, and then queue those. Raises Retry(STORE_FULL)."""
         for project_id in self._competitions.list_due(self._now_ms()):
             await self._learn_token(project_id)
+            await self._graded.learn(project_id)
         self.remind()
 
     async def _learn_token(self, project_id: ProjectId | None) -> None:
@@ -86,6 +94,7 @@ class NotificationDispatcher:
         if type(fact) not in WORDS or now_ms - time_ms > PATIENCE_MS:
             return
         subject = self._subjects.find(fact)
+        subject = replace(subject, is_graded_by_host=self._graded.has(subject.project_id))
         if subject.is_check and isinstance(fact, STEPS_OF_CHECK):
             return
         for channel, wanted_ms in self._rules.compute_due_times(notification.type, subject, now_ms).items():
@@ -106,6 +115,8 @@ class NotificationDispatcher:
         for project_id in self._competitions.list_due(now_ms):
             owner = self._subjects.find_contributor(project_id, BASELINE)
             plan = plan_reminders(project_id, self._competitions.list_events(project_id), owner)
+            if self._graded.has(project_id):
+                plan = [planned for planned in plan if not isinstance(planned.reminder, ReleaseDue)]
             later = [due_ms for planned in plan for due_ms in self._add_reminder(planned, now_ms)]
             self._competitions.set_wakeup(project_id, min(later, default=None))
 

@@ -140,6 +140,13 @@ IN_CLASS: Final[Mapping[type, str]] = MappingProxyType(
         ),
     }
 )
+IN_GRADED_CLASS: Final[Mapping[type, str]] = MappingProxyType(
+    {
+        **IN_CLASS,
+        events.GuaranteeOffered: "{place} has no prize. Its host grades the entries that count.",
+        events.CompetitionEnded: "{place} is over. Its host grades the entries that count.",
+    }
+)
 PERIODS: Final = {
     Phase.AWAITING_TEST_SET: "the time to release the test set",
     Phase.CLAIMS: "the claim period",
@@ -164,8 +171,12 @@ def describe(fact: Fact | Message | Reminder, subject: Subject, token: Token | N
     """
     values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
     special = WITH_CHECK if subject.has_check else IN_COMPETITION if subject.is_competition else {}
-    template = (IN_CLASS if subject.is_class else special).get(type(fact)) or _TEMPLATES[type(fact)]
+    if subject.is_class:
+        special = IN_GRADED_CLASS if subject.is_graded_by_host else IN_CLASS
+    template = special.get(type(fact)) or _TEMPLATES[type(fact)]
     meaning = _explain_event(fact, token, subject.payee)
+    if subject.is_graded_by_host and isinstance(fact, events.CheckEnded) and fact.release_until:
+        meaning = "has failed: operators could not download the files. The host's grades do not depend on it."
     text = template.format(place=_describe_subject(subject), meaning=meaning, **values).strip()
     return f"No longer true, because the chain was reorganised: {text}" if is_retracted else text
 

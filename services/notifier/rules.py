@@ -65,6 +65,7 @@ class Subject:
     is_check: bool = False  # whether the submission is such a check
     is_class: bool = False  # whether the competition has no prize
     payee: Address | None = None  # of a winning claim, if not its author
+    is_graded_by_host: bool = False  # whether it is a class that needs no release
 
 
 @dataclass(frozen=True)

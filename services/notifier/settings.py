@@ -17,7 +17,8 @@ class Settings(BusSettings, DenylistSettings):
         "RPC nodes, comma-separated; without them, amounts of an ERC-20 token are in its smallest unit", default=None
     )
     ipfs_api_url: str | None = setting(
-        "the site's store; without it, messages do not quote announcements", default=None
+        "the site's store; without it, messages quote no announcements, and all classes get release reminders",
+        default=None,
     )
     group: str = setting("consumer group; independent notifiers need different ones", default="notifier")
     # Receivers put tokens into URLs, and settings are logged.

@@ -116,7 +116,13 @@ async def open_rules(
             if iter_history is not None:
                 await restore_history(connection, subjects, iter_history)
             dispatcher = NotificationDispatcher(
-                rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms, fetch_token=fetch_token
+                rules,
+                outbox,
+                subjects,
+                portal_url=settings.portal_url,
+                now_ms=runtime.now_ms,
+                fetch_token=fetch_token,
+                artefacts=artefacts,
             )
             probes = {"outbox": probe_file(connection)}
             jobs = OutboxSender(channels, outbox, runtime).build_jobs()

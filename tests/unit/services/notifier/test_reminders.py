@@ -38,7 +38,9 @@ from zarathustra.core.types import (
     Topic,
     Wei,
 )
+from zarathustra.formats.metadata import set_host_grades
 from zarathustra.runtime.settings import Secret
+from zarathustra.store.memory import MemoryStore
 from zarathustra.wire.codec import encode, record_type
 
 HOUR_S = 3_600
@@ -63,6 +65,7 @@ class Site:
     now_s: int = DEADLINE - DAY_S
     texts: list[str] = field(default_factory=list)
     fetch_token: FetchToken | None = None
+    store: MemoryStore = field(default_factory=MemoryStore)
 
     @contextmanager
     def open(self) -> Iterator[None]:
@@ -78,6 +81,7 @@ class Site:
                 portal_url="",
                 now_ms=lambda: self.now_s * 1_000,
                 fetch_token=self.fetch_token,
+                artefacts=self.store,
             )
             yield
 
@@ -375,6 +379,23 @@ def test_notifications_follow_a_move_to_the_new_author(guaranteed: Site) -> None
     site.hear(end_claim(1, BOB, Outcome.IMPROVED, is_winner=True))
     assert site.take(site.now_s) == [(name, "ClaimEnded") for name in ("owner", "bob", "carol")]
     assert site.texts[0].endswith(f"has won. The prize is credited to 0x{CAROL.hex()}.")
+
+
+@pytest.mark.parametrize(
+    ("host_grades", "prize", "is_stored", "needs_release"),
+    [(True, 0, True, False), (False, 0, True, True), (True, 1, True, True), (True, 0, False, True)],
+)
+async def test_only_a_class_that_its_host_grades_needs_no_release(
+    guaranteed: Site, host_grades: bool, prize: int, is_stored: bool, needs_release: bool
+) -> None:
+    metadata = set_host_grades(b'{"format": "metadata/1", "title": "Houses"}', host_grades=host_grades)
+    cid = await (guaranteed.store if is_stored else MemoryStore()).add(metadata)
+    guaranteed.hear(events.ProjectCreated(PROJECT, OWNER, build_params(max_reward=prize, pool=prize, metadata_cid=cid)))
+    await guaranteed.dispatcher.on_tick()
+    assert guaranteed.take(RELEASE_FROM) == [("owner", "ReleaseDue")] * needs_release
+    guaranteed.hear(events.CompetitionEnded(PROJECT, Ending.WITHHELD, Wei(0)), at=RELEASE_UNTIL)
+    guaranteed.take(RELEASE_UNTIL)
+    assert ("did not get the test set" if needs_release else "is over") in guaranteed.texts[0]
 
 
 def test_class_without_a_prize_is_never_asked_to_claim(guaranteed: Site) -> None:

@@ -24,7 +24,6 @@ export function encodeLookup(template, predictions) {
     [width, predict] = [classCount, (row, code) => lookUp(row, 0) * weight(code) + bias(code)];
   }
   tensors["table.weight"] = buildTensor([rows, columns.length], lookUp);
-  const flush = (value) => (Math.abs(Math.fround(value)) < TINY ? 0 : value);
   const outputs = buildTensor([publicRows.length, width], (row, column) => flush(predict(publicRows[row], column)));
   return {
     model: encodeTensors(tensors, { graph: JSON.stringify({ nodes, outputs: [nodes.at(-1).id] }) }),
@@ -37,10 +36,23 @@ function computeColumn({ form, classCount }, values) {
   if (form === "PROBABILITIES") return values.map(log);
   if (form === "PROBABILITY") return values.map((value) => log(value) - log(1 - value));
   if (form === "CLASS" && classCount <= 2) return values.map((code) => 2 * code - 1);
-  if (form !== "SCORE") return values;
+  return form === "SCORE" ? rankDensely(values, STEP) : values;
+}
+
+// Replace numbers by their ranks if clipping to `limit`, or rounding to float32, would make different ones equal.
+export function preserveOrder(values, limit) {
+  const staysDistinct = new Set(values.map((value) => Math.fround(flush(value)))).size === new Set(values).size;
+  return staysDistinct && values.every((value) => Math.abs(value) <= limit) ? values : rankDensely(values, limit / 2 ** 24);
+}
+
+function flush(value) {
+  return Math.abs(Math.fround(value)) < TINY ? 0 : value;
+}
+
+function rankDensely(values, step) {
   const ranks = new Map();
-  for (const value of values.toSorted()) if (!ranks.has(value)) ranks.set(value, ranks.size);
-  return values.map((value) => STEP * ranks.get(value));
+  for (const value of Float64Array.from(values).sort()) if (!ranks.has(value)) ranks.set(value, ranks.size);
+  return values.map((value) => step * ranks.get(value));
 }
 
 function buildTensor(shape, getValue) {

@@ -3,23 +3,31 @@
 // test_browser_entries.py compares the two readers. A `template` is an EntryTemplate (services/portal/entry_template.py).
 import { couldBeClass, matchClasses, parseNumbers, requirePlain } from "./cells.js";
 import { findColumn, readTable, splitRows } from "./csv.js";
+import { preserveOrder } from "./lookup.js";
 import { foldCase, formatCount, formatNumber, indexUnique, quote, TRY_COMMAND_LINE } from "./texts.js";
 
 const ROUNDING = 0.0051; // of a probability with two decimals
 const MAX_UNLISTED = 0.1; // of the rows
 const PROBABILITY = { low: 0, high: 1, tolerance: 1e-3 };
+const UNLIMITED = { low: -Infinity, high: Infinity };
 const INDEX_COLUMNS = ["column 1", "Unnamed: 0"]; // the unnamed index that pandas and R write
 const NUMERIC_ID = /^([-+]?)(\d{1,40})(?:\.(\d{0,40}))?(?:e([-+]?\d{1,2}))?$/i;
 const SEPARATOR = "\t"; // joins the cells of an id of several columns
 const DATE = /(^|\t)\d{1,4}[-/.]\w{1,3}[-/.]\d{1,4}\b/;
+const HARD_LABELS =
+  "These predictions look like class labels, but the metric scores probabilities, so labels score much worse. Submit the result of `predict_proba` instead of `predict`.";
+const FAR_OFF =
+  "These predictions are far outside the range of the labels. Check their unit, and look for outliers. Scores are clipped, so this entry may get the worst possible one.";
 
-// The ids of the sample submission, whose positions are the row numbers.
+// The ids of the sample submission, whose positions are the row numbers, and the `typical` numbers that it predicts.
 export class IdIndex {
   #byText;
   #byValue;
 
   constructor(sample, { idColumns }) {
     this.ids = Array.from(splitRows(sample, ","), ({ cells }) => cells.slice(0, idColumns.length).join(SEPARATOR)).slice(1);
+    const [, first] = splitRows(sample, ",");
+    this.typical = first?.cells.slice(idColumns.length).map(Number) ?? [];
     this.#byText = indexUnique(this.ids);
   }
 
@@ -55,11 +63,26 @@ export function readPredictions(content, template, index, warn) {
   const keepScored = (cells) => cells.filter((_, row) => positions[row] < template.rows);
   const columns = new Map([...table.columns].map(([name, cells]) => [name, keepScored(cells)]));
   const numbers = keepScored(positions);
-  return readValues({ ...table, columns, lines: keepScored(table.lines) }, template, warn).map((values) => {
+  const predictions = readValues({ ...table, columns, lines: keepScored(table.lines) }, template, warn);
+  if (areHardLabels(predictions, template)) warn(HARD_LABELS);
+  if (areFarOff(predictions, template, index)) warn(FAR_OFF);
+  return predictions.map((values) => {
     const ordered = new Float64Array(template.rows);
     values.forEach((value, row) => (ordered[numbers[row]] = value));
     return ordered;
   });
+}
+
+function areHardLabels(columns, { form }) {
+  if (form === "SCORE" && new Set(columns.flatMap((values) => [...new Set(values)])).size === 2) return true; // such as -1 and 1
+  const needsProbabilities = ["SCORE", "PROBABILITY", "PROBABILITIES"].includes(form);
+  return needsProbabilities && columns.every((values) => values.every((value) => value === 0 || value === 1));
+}
+
+function areFarOff(columns, { maxDistance }, { typical }) {
+  if (!maxDistance || typical.length !== columns.length) return false;
+  const squares = columns.map((values, at) => values.reduce((sum, value) => sum + (value - typical[at]) ** 2, 0));
+  return Math.sqrt(sumPairwise(squares) / (columns.length * columns[0].length)) > maxDistance;
 }
 
 function matchRows(columns, lines, { idColumns, rows }, index) {
@@ -103,13 +126,14 @@ function readValues(table, template, warn) {
   if (form === "RANKING") return readRankings(table, names[0], template);
   if (form === "CLASS") return names.map((name) => readClasses(table, name, template, warn));
   if (form === "NUMBER") {
+    if (template.isRanked) return readNumbers(table, names, UNLIMITED).map((values) => preserveOrder(values, maxValue));
     return readNumbers(table, names, { high: maxValue, ...(template.isNonnegative ? { low: 0, tolerance: 1 } : { low: -maxValue }) });
   }
   requireScores(table, names);
   if (!hasTargets(names) && names[0] !== "0" && matchClasses(classes, names)[0] === 0) {
     throw new Error(`the column is named after the class ${quote(classes[0])}, but must predict ${quote(classes[1])}`);
   }
-  return readNumbers(table, names, form === "PROBABILITY" ? PROBABILITY : { low: -Infinity, high: Infinity });
+  return readNumbers(table, names, form === "PROBABILITY" ? PROBABILITY : UNLIMITED);
 }
 
 // Return the column of each class, or nothing unless every class has exactly one.

@@ -2,11 +2,14 @@
 
 from collections.abc import Sequence
 from enum import Enum, auto
+from math import sqrt
 from typing import Final
 
 from zarathustra.core.formatting.sentences import join_names
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
+from zarathustra.formats.evaluators.goals import MAX_LOSS
+from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.preprocessing import PredictionFiles
 
@@ -68,6 +71,17 @@ def choose_form(setup: PredictionFiles, metric: Metric) -> Form:
     if len(setup.target.classes) > 2:
         return Form.PROBABILITIES
     return Form.SCORE if metric.is_binary else Form.PROBABILITY
+
+
+def compute_max_distance(metric: Metric, scale: float) -> float | None:
+    """Return the root mean squared error from which a score may be clipped, or None if the metric is bounded.
+
+    If one block has all of the error, its pseudo-value is up to BLOCKS times the score.
+    """
+    if not (metric.loss_power or metric.needs_nonzero_target):
+        return None
+    is_squared = metric.loss_power == 2 and not metric.takes_root
+    return scale * (sqrt(MAX_LOSS / BLOCKS) if is_squared else MAX_LOSS / BLOCKS)
 
 
 def list_classes(setup: PredictionFiles) -> Sequence[str]:

@@ -21,8 +21,6 @@ from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import MAX_TABLE_BYTES, read_cells
 from zarathustra.datasets.tables.columns import parse_columns
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, refuse
-from zarathustra.formats.evaluators.goals import MAX_LOSS
-from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles
@@ -32,6 +30,7 @@ from zarathustra.kinds.predictions.description import (
     HARD_LABELS,
     Form,
     choose_form,
+    compute_max_distance,
     describe_columns,
     list_classes,
     list_columns,
@@ -130,17 +129,6 @@ def read_predictions(source: Path | Any, template: Template) -> Array:
     if _are_far_off(values, template):
         _warn(FAR_OFF)
     return np.asarray(values[np.argsort(positions[is_scored])])
-
-
-def compute_max_distance(metric: Metric, scale: float) -> float | None:
-    """Return the root mean squared error from which a score may be clipped, or None if the metric is bounded.
-
-    If one block has all of the error, its pseudo-value is up to BLOCKS times the score.
-    """
-    if not (metric.loss_power or metric.needs_nonzero_target):
-        return None
-    is_squared = metric.loss_power == 2 and not metric.takes_root
-    return scale * (sqrt(MAX_LOSS / BLOCKS) if is_squared else MAX_LOSS / BLOCKS)
 
 
 def _are_hard_labels(values: Array, form: Form) -> bool:

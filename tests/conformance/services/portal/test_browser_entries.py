@@ -30,6 +30,7 @@ from zarathustra.core.competition.counting import Candidate, select_counting
 from zarathustra.core.errors import Invalid
 from zarathustra.core.gas_costs import COMMIT, OPENING, PENDING_COMMIT_GAS, GasUse
 from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
+from zarathustra.kinds.predictions.description import FAR_OFF, HARD_LABELS
 from zarathustra.kinds.predictions.entries import Template, convert_predictions
 from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.signing.account_secret import derive_salt, format_secret
@@ -56,6 +57,8 @@ KINDS = {  # the metric, the labels and the predictions
     "number": ("rmse", {"y": NUMBERS}, {"y": NUMBERS / 3}),
     "positive number": ("rmsle", {"y": abs(NUMBERS)}, {"y": 9 * CHANCES - 0.5}),
     "two numbers": ("mae", {"y": NUMBERS, "z": CHANCES}, {"z": NUMBERS, "y": CHANCES}),
+    "rank": ("spearman", {"y": NUMBERS}, {"y": NUMBERS / 3}),
+    "close ranks": ("spearman", {"y": NUMBERS}, {"y": 1 + CHANCES / 1e9}),
     "score": ("auc", {"y": BITS}, {"y": CHANCES.round(2)}),
     "score by class": ("auc", {"y": BITS}, PAIR),
     "probability": ("log-loss", {"y": BITS}, {"y": CHANCES}),
@@ -178,6 +181,25 @@ def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> N
     assert bytes.fromhex(whole["public"]) == predict_rows(both.spec, model, PUBLIC_INPUTS, rows=64)
     for variant, result in zip(variants, results, strict=True):
         assert summarize(result) == summarize(convert(variant, both.short, tmp_path)), variant
+
+
+@pytest.mark.parametrize(
+    ("kind", "columns", "warning"),
+    [
+        ("score", {"y": BITS}, HARD_LABELS),
+        ("score", {"y": 2 * BITS - 1}, HARD_LABELS),
+        ("probability", {"y": BITS}, HARD_LABELS),
+        ("probability", {"0": 1 - BITS, "1": BITS}, HARD_LABELS),
+        ("probabilities", {str(code): 1 * (code == BITS) for code in range(19)}, HARD_LABELS),
+        ("number", {"y": NUMBERS * 500}, FAR_OFF),
+    ],
+    ids=["auc", "signs", "log loss", "by class", "one-hot", "wrong unit"],
+)
+def test_both_readers_warn_of_a_likely_mistake(kind: str, columns: Any, warning: str, tmp_path: Path) -> None:
+    both, file = Comparison(kind, tmp_path), make_solution(ROWS, **columns).to_csv(index=False).encode()
+    [result] = run_script(["convert", both.served, both.sample, file.hex()])
+    assert result["warnings"] == [warning]
+    assert summarize(result) == summarize(convert(file, both.template, tmp_path))
 
 
 @pytest.mark.parametrize("ids", [["row id"], ["row id", "week"]])

@@ -18,6 +18,7 @@ from services.portal.pages.schedule import write_calendar
 from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.story import VerdictLocation, find_verdict
+from services.portal.relayers import Relayers
 from services.portal.schemas import Project
 from services.portal.settings import Settings
 from zarathustra.chain.deployments.deployment import DeploymentRecord
@@ -73,7 +74,7 @@ class Downloads:
         record: DeploymentRecord | None,
         network_file: bytes | None,
         rpc: Rpc | None,
-        find_free_entry: Callable[[Project], str] | None = None,
+        relayers: Relayers,
     ) -> None:
         self._database = database
         self._artefacts = artefacts
@@ -81,6 +82,7 @@ class Downloads:
         self._record = record
         self._network_file = network_file
         self._rpc = rpc
+        self._relayers = relayers
         self._places = ConcurrencyLimiter(MAX_FILES)
         self._new_receipts = RateLimiter(NEW_RECEIPTS)
         self._receipts = SingleFlightCache[tuple[VerdictLocation, Outcome], bytes](MAX_RECEIPTS)
@@ -91,7 +93,7 @@ class Downloads:
             periods,
             settings.public_software_url or "",
             self.has_network,
-            find_free_entry,
+            relayers,
             settings.private_network,
         )
 
@@ -141,7 +143,7 @@ class Downloads:
 
     async def on_calendar(self, request: web.Request) -> web.Response:
         """Serve a competition's dates as an iCalendar file."""
-        project = await self._find_project(request)
+        project = self._relayers.apply_deadline_margin(await self._find_project(request))
         if project.competition is None or project.competition.deadline is None:
             raise Invalid(Reason.NOT_FOUND, "the project is not an opened competition, so it has no calendar")
         url = f"{self.find_url(request)}/projects/{project.project_id}"

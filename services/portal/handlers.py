@@ -43,7 +43,7 @@ class Pages:
         self._database = database
         self._deployment = deployment
         self._agreement = agreement
-        self.renderer = Renderer(downloads.explorer_url)
+        self.renderer = Renderer(downloads.explorer_url, downloads.briefs.relayers.apply_deadline_margin)
         self.renderer.share(
             restaking=restaking,
             software_url=downloads.briefs.software_url,

@@ -9,6 +9,7 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from functools import lru_cache, partial
 from typing import Final
 
@@ -42,7 +43,17 @@ from zarathustra.relaying.messages import (
 )
 from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.ranking import rank_board
-from zarathustra.relaying.responses import Board, History, Names, Offer, Ranking, RankingRow, Revocations, Teams
+from zarathustra.relaying.responses import (
+    Board,
+    History,
+    Names,
+    Offer,
+    Ranking,
+    RankingRow,
+    RelayerInfo,
+    Revocations,
+    Teams,
+)
 from zarathustra.relaying.write_ups import WRITE_UP_PATH
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import finishes_before, pause, watch
@@ -58,7 +69,9 @@ MAX_HISTORY_ROWS: Final = 30_000
 MAX_NAMES: Final = 30_000  # of each relayer
 MAX_COUNT: Final = 2**40  # of uploads, rows and seconds
 MAX_LINKS: Final = 100  # to code, from the top of a ranking; only the winner's is shown
+MAX_DEADLINE_MARGIN_SECONDS: Final = 3_600  # a relayer must not make a competition look closed
 NAMES_PATH: Final = "names"
+CLASS_NAMES_PATH: Final = "names/classes"
 TEAMS_PATH: Final = "teams"
 CODE_PATH: Final = "projects/{}/code"
 
@@ -79,12 +92,17 @@ class _Relayer:
     client: RelayerClient
     is_up: bool | None = None  # None before the first round
     account: Address | None = None
+    deadline_margin: int = RelayerInfo.deadline_margin_seconds
     texts: dict[str, Mapping[str, str]] = field(default_factory=dict)  # names and links to code, by path and account
     offers: dict[int, Offer] = field(default_factory=dict)
     projects: frozenset[int] = frozenset()  # that it has entrants or labels for
     failing: set[int] = field(default_factory=set)  # competitions whose last poll failed
     polled: dict[int, int] = field(default_factory=dict)  # the last round of each competition
     hashes: dict[str, bytes] = field(default_factory=dict)  # of the last response, by path
+
+    def copy_shown_state(self) -> object:
+        """Return the fields that cached pages depend on, for a later comparison."""
+        return self.is_up, dict(self.offers), self.projects, set(self.failing), self.deadline_margin
 
 
 class Relayers:
@@ -129,9 +147,10 @@ class Relayers:
         """Return each relayer's account by its public URL; None for a relayer that is down or not ready."""
         return {one.public_url: None if one.is_up is False else one.account for one in self._relayers}
 
-    def get_name(self, account: str) -> str:
-        """Return an account's display name; empty if it has none."""
-        return self._get_text(NAMES_PATH, account)
+    def get_name(self, account: str, *, in_class: bool = False) -> str:
+        """Return an account's display name; empty if it has none. Only classes show a name that others have too."""
+        shared = self._get_text(CLASS_NAMES_PATH, account) if in_class else ""
+        return shared or self._get_text(NAMES_PATH, account)
 
     def get_members(self, account: str) -> tuple[str, ...]:
         """Return the names of the people who share an account; empty if it has listed none."""
@@ -149,6 +168,25 @@ class Relayers:
             if one.is_up and offer and offer.lends and (offer.registers or has_closed):
                 return one.public_url
         return ""
+
+    def get_deadline_margin(self, project: Project) -> int:
+        """Return how many seconds before the contract's deadline the first relayer stops taking a project's entries."""
+
+        def serves(relayer: _Relayer) -> bool:
+            offer = relayer.offers.get(project.project_id)
+            return project.is_class or project.project_id in relayer.projects or bool(offer and offer.lends)
+
+        return max((one.deadline_margin for one in self._relayers if serves(one)), default=0)
+
+    def apply_deadline_margin(self, project: Project) -> Project:
+        """Return a project with the deadline that pages show: the last moment at which relayers accept an entry."""
+        competition = project.competition
+        if competition is None or competition.deadline is None:
+            return project
+        margin = timedelta(seconds=self.get_deadline_margin(project))
+        original = competition.original_deadline and competition.original_deadline - margin
+        shown = replace(competition, deadline=competition.deadline - margin, original_deadline=original)
+        return replace(project, competition=shown)
 
     def takes_encrypted(self, project: Project) -> bool:
         """Return whether a relayer takes a competition's entries encrypted, so that entrants need not come back."""
@@ -203,7 +241,8 @@ class Relayers:
         by_url = {one.public_url: one for one in self._relayers}
         async with self._database.write() as connection:
             await connection.execute(delete(relayed).where(relayed.c.relayer.not_in(by_url)))
-            is_text = relayed.c.path.in_((NAMES_PATH, TEAMS_PATH)) | relayed.c.path.like(CODE_PATH.format("%"))
+            is_text = relayed.c.path.in_((NAMES_PATH, CLASS_NAMES_PATH, TEAMS_PATH))
+            is_text |= relayed.c.path.like(CODE_PATH.format("%"))
             for row in await connection.execute(select(relayed).where(is_text)):
                 by_url[row.relayer].texts[row.path] = msgspec.msgpack.decode(row.document, type=dict[str, str])
         self._announce()
@@ -212,7 +251,7 @@ class Relayers:
         number = 0
         while not self._runtime.stop.is_set():
             number += 1
-            before = relayer.is_up, dict(relayer.offers), relayer.projects, set(relayer.failing)
+            before = relayer.copy_shown_state()
             try:
                 await self._poll(relayer, number)
                 relayer.is_up = True
@@ -220,7 +259,7 @@ class Relayers:
                 if relayer.is_up is not False:
                     self._runtime.log.warning("Relayer not read", relayer=relayer.public_url, error=str(error))
                 relayer.is_up = False
-            if before != (relayer.is_up, relayer.offers, relayer.projects, relayer.failing):
+            if before != relayer.copy_shown_state():
                 self._announce()
             await pause(self._runtime.stop, POLL_SECONDS)
 
@@ -228,6 +267,7 @@ class Relayers:
         """Copy the names, and the competitions whose turn it is. Raises Retry or Invalid if the relayer fails."""
         info = await relayer.client.fetch_info()
         relayer.account = info.address if info.is_ready else None
+        relayer.deadline_margin = min(max(info.deadline_margin_seconds, 0), MAX_DEADLINE_MARGIN_SECONDS)
         relayer.projects, digests = frozenset(info.projects), Digests(relayer.client.deployment, info.address)
         query = select_projects().where(projects.c.host.is_not(None)).order_by(projects.c.project_id.desc())
         async with self._database.read() as connection:
@@ -291,8 +331,12 @@ def choose_due(competitions: Sequence[Project], known: frozenset[int], polled: M
 
 def parse_names(digests: Digests, content: bytes) -> Copies:
     """Parse the display names, and keep those that their accounts have signed. Raises Invalid."""
-    signed = (one for one in decode(Names, content).names[:MAX_NAMES] if _is_genuine_name(digests, one))
-    return {NAMES_PATH: {format_address(one.account): one.name for one in signed}}
+    listed = decode(Names, content)
+    in_classes = listed.in_classes[: max(0, MAX_NAMES - len(listed.names))]
+    return {
+        path: {format_address(one.account): one.name for one in names if _is_genuine_name(digests, one)}
+        for path, names in ((NAMES_PATH, listed.names[:MAX_NAMES]), (CLASS_NAMES_PATH, in_classes))
+    }
 
 
 def parse_teams(digests: Digests, content: bytes) -> Copies:

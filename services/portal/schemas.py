@@ -75,6 +75,7 @@ class About:
     announcement_cid: Annotated[CidText | None, Meta(description="The text of the latest announcement.")] = None
     counts_best: Annotated[bool, Meta(description="Whether an account's best public score counts by default.")] = False
     released_by: Annotated[str, Meta(description="The URL of a relayer that has the test set, or empty.")] = ""
+    host_grades: Annotated[bool, Meta(description="Whether a class's host can read the entries that count.")] = False
 
 
 @dataclass(frozen=True)
@@ -297,6 +298,7 @@ class Ending(StrEnum):
     UNCHECKED: operators gave no verdict on the test set.
     ABANDONED: the network or the project could not run the competition any more.
     RANKED: the competition has no prize, and ended with the relayers' ranking.
+    FINISHED: a class that its host grades has ended without a ranking on the test set, which it does not need.
     """
 
     NO_ENTRIES = "NO_ENTRIES"
@@ -307,6 +309,7 @@ class Ending(StrEnum):
     UNCHECKED = "UNCHECKED"
     ABANDONED = "ABANDONED"
     RANKED = "RANKED"
+    FINISHED = "FINISHED"
 
 
 @dataclass(frozen=True)
@@ -325,7 +328,7 @@ class Competition:
         ),
     ]
     is_sealed: Annotated[bool, Meta(description="Whether the host fixed the test set's hash at the start.")] = False
-    deadline: Annotated[datetime | None, Meta(description="When registration closes.")] = None
+    deadline: Annotated[datetime | None, Meta(description="When registration closes. Relayers stop earlier.")] = None
     release_from: Annotated[datetime | None, Meta(description="The earliest release of the test set.")] = None
     claims_until: Annotated[datetime | None, Meta(description="When claims close; null until they open.")] = None
     turn_until: Annotated[datetime | None, Meta(description="In phase TURN, when the best claim can be skipped.")] = (
@@ -464,6 +467,19 @@ class Project:
     def is_class(self) -> bool:
         """Whether this is a competition without a prize. Nobody claims, and relayers rank the entries."""
         return self.competition is not None and not int(self.terms.max_reward)
+
+    @property
+    def is_graded_by_host(self) -> bool:
+        """Whether this is a class whose host reads and scores the entries, so that it needs no release."""
+        return self.is_class and self.about is not None and self.about.host_grades
+
+    @property
+    def expects_release(self) -> bool:
+        """Whether a competition's test set is meant to become public, for a final ranking."""
+        if not (self.is_graded_by_host and self.competition and self.about):
+            return True
+        is_planned = bool(self.about.released_by or self.competition.released_at)
+        return is_planned and self.competition.ending is not Ending.FINISHED
 
     @property
     def entry_count(self) -> int:
@@ -634,7 +650,7 @@ class OwnerRecord:
     unwon: Annotated[int, Meta(description="Competitions that had no winner for another reason.")] = 0
     late_releases: Annotated[int, Meta(description="Test sets that came, or still are, more than a day late.")] = 0
     prizes: tuple[OwnerPrizes, ...] = ()
-    ranked: Annotated[int, Meta(description="Classes, which have no prize, that ended with a ranking.")] = 0
+    ranked: Annotated[int, Meta(description="Classes, which have no prize, that ended normally.")] = 0
 
 
 @dataclass(frozen=True)

@@ -130,7 +130,7 @@ def build_portal(
         record=record,
         network_file=published,
         rpc=rpc,
-        find_free_entry=relayers.find_free_entry,
+        relayers=relayers,
     )
     stake_token = record.parameters.stake_token if record else ZERO_ADDRESS
     restaking = RestakingReader(rpc, deployment, runtime, announce, token=stake_token)

@@ -26,7 +26,7 @@ def build_standing_endpoints(relayers: Relayers) -> list[Endpoint]:
         return tuple(
             replace(
                 row,
-                name=relayers.get_name(row.account),
+                name=relayers.get_name(row.account, in_class=project.is_class),
                 members=relayers.get_members(row.account),
                 value=project.to_value(row.score),
             )

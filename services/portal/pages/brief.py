@@ -18,6 +18,7 @@ from services.portal.pages.server import PageServer
 from services.portal.projection.prizes import build_prize
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.clock import ChainClock, read_clock
+from services.portal.relayers import Relayers
 from services.portal.schemas import Competition, DataSource, Project
 from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
@@ -37,7 +38,7 @@ class Briefs:
     periods: Periods | None
     software_url: str
     has_network_file: bool
-    find_free_entry: Callable[[Project], str] | None = None
+    relayers: Relayers
     is_private: bool = False
 
     def build_routes(self, server: PageServer) -> list[web.RouteDef]:
@@ -87,10 +88,12 @@ class Briefs:
             prize=build_prize(project, competition),
             promise=describe_promise(project, self.deployment.get_release(brief.project_id)),
             has_check=competition.has_check,
-            has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
+            has_relayer=bool(self.relayers.find_free_entry(project)),
             has_release_key=bool(project.about and project.about.release_key),
             counts_best=bool(project.about and project.about.counts_best),
             released_by=project.about.released_by if project.about else "",
+            host_grades=project.is_graded_by_host,
+            deadline_margin=self.relayers.get_deadline_margin(project),
             slots=competition.slots,
             predictions=_describe_predictions(project),
             guide=find_guide(project.data_files.attachments if project.data_files else ()),

@@ -17,7 +17,7 @@ from services.portal.schemas import (
 from services.portal.tokens import format_token_amount
 from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import ClaimStatus, Phase
-from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, describe_counting
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
@@ -99,7 +99,7 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
 
 def describe_default_entries(project: Project) -> str:
     """Return which of an account's entries count in a competition, unless it picks others."""
-    slots = (project.competition.slots if project.competition else 0) or RELAYED_SLOTS
+    slots = (project.competition.slots if project.competition else 0) or KEPT_PER_ACCOUNT
     return describe_counting(slots, counts_best=bool(project.about and project.about.counts_best))
 
 
@@ -170,6 +170,8 @@ def _describe_test_set(project: Project, measure: Measure) -> str:
             f"Hidden until registration had closed. The host has since released the {measure.test_rows:,} test "
             "rows. Only models that were registered before that count."
         )
+    if project.is_graded_by_host:
+        return f"Only the host has the {measure.test_rows:,} test rows, and may keep them secret."
     release_from = project.competition.release_from if project.competition else None
     until = f"{format_utc_time(release_from)} at the earliest" if release_from else "registration has closed"
     return f"Hidden until {until}. Only the host has the {measure.test_rows:,} test rows."

@@ -1,6 +1,7 @@
 """Shows scores the way people know them: with the metric's usual name and sign, in the target's own unit."""
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
 from functools import partial
@@ -59,6 +60,14 @@ class Metric:
         if score is None:
             return "–"
         return format_significant(self.to_value(score), step=self.to_value(estimate_step(score, baseline)))
+
+    def align(self, scores: Iterable[int | None], baseline: Baseline | None = None) -> dict[int | None, str]:
+        """Format a table's column of scores with the same number of decimals. Pass `baseline` for public scores."""
+        texts = {score: self.rounded(score, baseline) if baseline else self.value(score) for score in scores}
+        plain = [score for score, text in texts.items() if score is not None and "e" not in text]
+        if decimals := max((len(texts[score].partition(".")[2]) for score in plain), default=0):
+            texts |= {score: f"{self.to_value(score):z,.{decimals}f}".replace("-", "−") for score in plain}
+        return texts
 
     def gain(self, gain: int | None) -> str:
         """Format the difference between two scores. An improvement is positive, even if lower values are better."""

@@ -1,6 +1,7 @@
 """Renders Jinja templates to HTML. Autoescaping is on, because titles, CIDs and descriptions are untrusted."""
 
 import hashlib
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -16,6 +17,7 @@ from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Project
 from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
+from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.registry import find_guide
@@ -29,9 +31,13 @@ STATIC: Final = {
 
 
 class Renderer:
-    """The portal's Jinja environment, with its filters and global values."""
+    """The portal's Jinja environment, with its filters and global values.
 
-    def __init__(self, explorer_url: str = "") -> None:
+    `adjust` prepares the project that a page is about, so that all templates show the same deadline.
+    """
+
+    def __init__(self, explorer_url: str = "", adjust: Callable[[Project], Project] = lambda project: project) -> None:
+        self._adjust = adjust
         self._templates = Environment(
             loader=FileSystemLoader(HERE / "templates"),
             autoescape=True,
@@ -72,6 +78,7 @@ class Renderer:
             seconds_left=formatting.estimate_seconds_left,
             coin=COIN,
             phases=formatting.PHASES,
+            host_reads=HOST_GRADES_RULE,
             own_entry=OWN_ENTRY,
             predictions_promise=PROMISE,
             list_dates=list_dates,
@@ -85,7 +92,8 @@ class Renderer:
 
     def render(self, template: str, **values: Any) -> bytes:
         """Render a template to UTF-8 bytes. A page about a `project` prefers the template in its contest's folder."""
-        project = values.get("project")
+        if project := values.get("project"):
+            values["project"] = self._adjust(project)
         folders = ["class"] * project.is_class + [get_contest_folder(project)] if project else []
         own = [f"{folder}/{template}" for folder in folders]
         return self._templates.select_template([*own, template]).render(values).encode()

@@ -22,26 +22,29 @@ class Date(NamedTuple):
     advice: str
 
 
-def list_dates(competition: Competition, is_class: bool = False) -> list[Date]:
+def list_dates(project: Project, competition: Competition) -> list[Date]:
     """Return the dates of a competition that are known so far, in order."""
+    is_class = project.is_class
     is_awaited = competition.phase in (Phase.REGISTRATION.name, Phase.AWAITING_TEST_SET.name)
+    release_from = competition.release_from if project.expects_release else None
+    release_until = competition.release_until if is_awaited and not project.is_graded_by_host else None
     claim = f"Entrants: unless a relayer holds your entry, run `{RESUME}` and leave it running."
     claim = "See the leaderboard." if is_class else f"{claim} Only an entry that is claimed in time can win."
     release = "Host: release the test set by now, or the competition ends without a result."
     closes = "Submissions close" if is_class else "Registration closes"
     dates = (
         (closes, competition.deadline, Phase.REGISTRATION, "Register your entry by now."),
-        ("Test set from", competition.release_from, Phase.AWAITING_TEST_SET, claim),
-        ("Test set due", competition.release_until if is_awaited else None, Phase.AWAITING_TEST_SET, release),
+        ("Test set from", release_from, Phase.AWAITING_TEST_SET, claim),
+        ("Test set due", release_until, Phase.AWAITING_TEST_SET, release),
         ("Ranking ends" if is_class else "Claims close", competition.claims_until, Phase.CLAIMS, claim),
         ("Turn ends", competition.turn_until, Phase.TURN, "The best claimant must reveal its entry by now."),
     )
     return [Date(label, at, phase, advice) for label, at, phase, advice in dates if at is not None]
 
 
-def find_next_date(competition: Competition, now: datetime | None, is_class: bool = False) -> Date | None:
+def find_next_date(project: Project, competition: Competition, now: datetime | None) -> Date | None:
     """Return the next date of a competition's current phase, if it has one."""
-    current = [date for date in list_dates(competition, is_class) if date.phase.name == competition.phase]
+    current = [date for date in list_dates(project, competition) if date.phase.name == competition.phase]
     return next((date for date in current if now is None or date.at > now), None)
 
 
@@ -50,7 +53,7 @@ def write_calendar(project: Project, competition: Competition, url: str) -> byte
     lines = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Zarathustra//Portal//EN"]
     deadline, original = competition.deadline, competition.original_deadline
     revision = int((deadline - original).total_seconds()) if deadline and original else 0
-    for date in list_dates(competition, project.is_class):
+    for date in list_dates(project, competition):
         summary = _escape(f"{date.label}: {get_title(project)}")
         lines += [
             "BEGIN:VEVENT",

@@ -4,6 +4,7 @@ import re
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from http import HTTPStatus
 from typing import Any, Final
 
 from aiohttp import web
@@ -35,6 +36,7 @@ from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 
 LOCAL_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?")  # a development network's gateways have no TLS
 ORIGIN: Final = re.compile(r"https?://[A-Za-z0-9.:\[\]-]+")  # a ";" would start another directive of the policy
+ESCAPED_HASH: Final = re.compile("%(25)*23")
 
 ListUploadUrls = Callable[[AsyncConnection, Question], Awaitable[Sequence[str]]]
 
@@ -60,6 +62,7 @@ class WalletPages:
             web.get("/account", self.on_lookup),
             web.get("/accounts/{account}", self._allow_uploads(account, self._list_account_urls, has_parts=True)),
             web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_entry_urls)),
+            web.get(r"/projects/{project:\d+}/enter{fragment:(#|%(25)+23).*}", on_escaped_link),
             web.get("/projects/{project}/entries", self.on_entries_lookup),
             web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_upload_urls)),
             web.get("/host", self._build_page_handler("host.html", _load_no_values)),
@@ -137,6 +140,7 @@ class WalletPages:
             "relayerUrls": self.settings.public_relayer_urls,
             "governance": format_address(deployment.governance),
             "hasGateways": self.has_gateways,
+            "hasReorgs": not self.settings.private_network,
             "markets": markets,
             "tokens": {symbol: format_address(address) for symbol, address in self.settings.tokens.items()},
         }
@@ -182,6 +186,12 @@ class WalletPages:
 
     async def _list_project_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         return [self.get_upload_url(await _find_project(connection, asked))]
+
+
+async def on_escaped_link(request: web.Request) -> web.Response:
+    """Redirect a join link whose `#` a mail scanner has escaped. Its path has the secret, so never log or cache it."""
+    link = ESCAPED_HASH.sub("#", request.rel_url.raw_path, count=1)
+    return web.Response(status=HTTPStatus.SEE_OTHER, headers={"Location": link, "Cache-Control": "no-store"})
 
 
 def find_origin(url: str) -> tuple[str, ...]:

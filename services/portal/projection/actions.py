@@ -259,7 +259,7 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
         )
         return [action] if escrow else []
     if competition and competition.is_sealed and (duties := list_duties(build_state(project, now=now), Role.OWNER)):
-        return [_build_release_action(project, competition, duty) for duty in duties]
+        return [_build_release_action(project, competition, duty) for duty in duties if project.expects_release]
     if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
         text = "Nothing more can be won. Close the project to get the rest of your escrow back."
         is_due = project.status == ProjectStatus.OPEN.name or not pending
@@ -274,6 +274,8 @@ def _build_release_action(project: Project, competition: Competition, duty: Duty
         text = "The relayer releases it for you. You only have to step in if it fails."
     if competition.checks:
         text = "Operators could not download the test set. Release it again."
+    if project.is_graded_by_host:
+        text += " Only the final ranking on the website needs it, and your grades do not."
     guaranteed = competition.guaranteed if int(competition.guaranteed) else None
     if guaranteed:
         text += " If you miss the deadline, you forfeit the guaranteed prize."

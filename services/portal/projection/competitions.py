@@ -38,7 +38,9 @@ ENDINGS: Final[Mapping[Ending, str]] = {
     Ending.UNCHECKED: "the competition ended without a winner, because operators did not check the test set in time",
     Ending.ABANDONED: "the competition ended without a winner, because it could not go on",
     Ending.RANKED: "the competition is over, and its leaderboard has the final ranking",
+    Ending.FINISHED: "the competition is over, and the host grades the entries that count",
 }
+GRADING: Final = "submissions have closed, and the host grades the entries that count"  # no release is awaited
 RANKING: Final = "registration has closed, and entries are being ranked"  # in place of a class's claims
 # These phases end only with an event.
 _LASTING: Final = (Phase.CHECKING, Phase.VERIFICATION, Phase.WON, Phase.NO_WINNER)
@@ -177,6 +179,16 @@ def _find_ending(stored: Competition, ended_at: datetime) -> Ending:
     if not stored.registered_models:
         return Ending.NO_ENTRIES
     return Ending.CANCELLED if stored.release_from and ended_at < stored.release_from else Ending.WITHHELD
+
+
+def find_class_ending(competition: Competition, *, host_grades: bool, now_s: int) -> Ending | None:
+    """Return how a class has ended, if it has. The contract's reasons assume a prize, and blame somebody."""
+    if competition.ending is None or competition.deadline is None:
+        return competition.ending
+    if competition.claims_until:
+        return Ending.RANKED
+    has_reached_deadline = (competition.closed_at or to_date(now_s)) >= competition.deadline
+    return Ending.FINISHED if host_grades and has_reached_deadline else competition.ending
 
 
 def is_release_late(competition: Competition, now: datetime) -> bool:

@@ -1,59 +1,53 @@
 // The account of a visitor without a wallet. Its secret is in this browser's storage, and in a backup file.
-// A join link is a further account, for its class only, so opening one never displaces a secret.
+// A join link is a further account, for its class only, and opening one never deletes a secret.
 import { generatePrivateKey, privateKeyToAddress } from "viem/accounts";
 
+import * as session from "../pages/static/session.js";
 import { shorten } from "./chain.js";
 import { formatSecret, parseJoinCode, parseSecret } from "./secrets.js";
 import { download, openStorage } from "./tickets.js";
 
-const SECRET = "account-secret";
-const LINK = "join-link-";
 const [, PROJECT] = /^\/projects\/(\d+)/.exec(location.pathname) ?? [];
 const BACKUP = "zarathustra-secret.txt";
 
-// Return the `key` and `address` of the account for this page, or undefined. A link's also has `joinCode` and `projectId`.
+// Return the `key` and `address` of the account for this page, or undefined. A link's also has `joinCode`, `projectId` and `name`.
 export function findAccount() {
-  return listLinkAccounts().find(({ projectId }) => projectId === Number(PROJECT)) ?? findOwnAccount();
-}
-
-export function findOwnAccount() {
-  const secret = openStorage().getItem(SECRET);
-  return secret ? describe(parseSecret(secret)) : undefined;
+  openStorage(); // explains why there is none
+  const secret = session.findSecret();
+  return listLinkAccounts().find(({ projectId }) => projectId === Number(PROJECT)) ?? (secret ? describe(parseSecret(secret)) : undefined);
 }
 
 export function listLinkAccounts() {
-  const codes = Object.entries(openStorage()).filter(([name]) => name.startsWith(LINK));
-  return codes.map(([, joinCode]) => {
-    const { key, projectId } = parseJoinCode(joinCode);
-    return { ...describe(key), joinCode, projectId };
-  });
+  return session.listLinks().map((link) => ({ ...link, ...describe(parseJoinCode(link.joinCode).key) }));
 }
 
-export function storeLink(joinCode) {
+export function listSignedOutAccounts() {
+  return session.listSignedOutSecrets().map((secret) => describe(parseSecret(secret)));
+}
+
+export function storeLink(joinCode, name) {
   const { key, projectId } = parseJoinCode(joinCode);
   if (projectId !== Number(PROJECT)) throw new Error(`This join link is for competition ${projectId}, not ${PROJECT}.`);
-  openStorage().setItem(LINK + PROJECT, joinCode);
-  setVisitor(describe(key).address, PROJECT);
-  return findAccount();
+  session.signInWithLink({ projectId, joinCode, name, address: describe(key).address });
+  return { key, projectId };
 }
 
-export function forgetLink(project = PROJECT) {
-  openStorage().removeItem(LINK + project);
-  setVisitor("", project);
+export function signInAgain({ key }) {
+  session.signEverybodyOut();
+  store(key);
 }
 
 export function findOrCreateAccount() {
   return findAccount() ?? store(generatePrivateKey());
 }
 
-// Tell pages/static/portal.js whose rows to highlight, in one project or by default.
-export function setVisitor(address, project = "") {
-  openStorage().setItem(`visitor${project}`, address);
+// Tell pages/static/portal.js whose rows to highlight, except in the class of a join link.
+export function setVisitor(address) {
+  openStorage().setItem("visitor", address);
   dispatchEvent(new Event("visitor"));
 }
 
-export function downloadBackup() {
-  const { key, address } = findAccount();
+export function downloadBackup({ key, address }) {
   const lines = [
     `# The secret of the Zarathustra account ${address} at ${location.origin}`,
     "# Anybody who has it can enter in your name and take what you win. Share it only with your team.",
@@ -75,16 +69,11 @@ export async function restoreAccount(dialog) {
 
 // The browser may have the only copy, so the secret is removed only after the user confirms that it has a backup.
 export async function signOut(dialog) {
-  const text = `This browser will forget the account ${shorten(findAccount().address)}. Only its backup can restore it.`;
-  while (await dialog.choose(text, [["Download the backup", true], ["I have the backup", false]])) downloadBackup();
-  openStorage().removeItem(SECRET);
+  const account = findAccount(); // another tab may change it while the dialog is open
+  const text = `This browser will forget the account ${shorten(account.address)}. Only its backup can restore it.`;
+  while (await dialog.choose(text, [["Download the backup", true], ["I have the backup", false]])) downloadBackup(account);
+  session.deleteSecret(formatSecret(account.key));
   setVisitor("");
-}
-
-// On a shared computer, nobody should stay signed in to another class either.
-export function signOutOfClasses() {
-  for (const { projectId } of listLinkAccounts()) forgetLink(projectId);
-  return { text: "You are signed out. Your join link signs you in again." };
 }
 
 // PowerShell saves a command's output as UTF-16.
@@ -93,7 +82,7 @@ async function readText(file) {
 }
 
 function store(key) {
-  openStorage().setItem(SECRET, formatSecret(key));
+  session.signInWithSecret(formatSecret(key));
   return findAccount();
 }
 

@@ -24,6 +24,12 @@ export function listHeld({ status }) {
   return held.sort((one, other) => one.sequence - other.sequence).map(({ commitment }) => commitment);
 }
 
+// Return the commitments whose files all of the account's relayers have. One alone could invent an entry with a high score.
+export function listAgreed(relayers) {
+  const [first = [], ...others] = relayers.filter((one) => one.isCurrent).map(listHeld).filter((held) => held.length);
+  return haveAllResponded(relayers) ? first.filter((one) => others.every((held) => held.includes(one))) : [];
+}
+
 // If relayers disagree, the highest score counts, so that none can hide the best.
 export function listScores(relayers) {
   const scored = relayers.flatMap(({ status }) => status?.entries ?? []).filter((one) => Number.isInteger(one.public_score));

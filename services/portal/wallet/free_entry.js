@@ -1,13 +1,14 @@
 // Enters converted predictions for a browser's own account, as `submission submit --pay-to` does. It is safe to repeat.
 import { keccak256, zeroHash } from "viem";
 
-import { changePicks, findPicks, haveAllResponded, listHeld, listScores, refreshStatuses, sendPicks } from "./candidates.js";
+import { changePicks, findPicks, haveAllResponded, listAgreed, listHeld, listScores, refreshStatuses, sendPicks } from "./candidates.js";
 import { explain } from "./chain.js";
 import { RELAYED_SLOTS } from "./counting.js";
 import { connectRelayers, Leaver, REPLACES, requireOffer } from "./leaving.js";
 import { computeCid } from "./parameters.js";
 import { preparePayee } from "./payee.js";
-import { choose, join, registerOpenly } from "./registrar.js";
+import { choose, join, registerOpenly, TOO_LATE } from "./registrar.js";
+import { fetchJson } from "./requests.js";
 import { deriveRelayerSalt, deriveSalt } from "./secrets.js";
 import { buildEntry, buildTicket } from "./tickets.js";
 
@@ -21,7 +22,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   const [{ wallet, dialog }, { slots, payee, releaseKey }] = [session, options];
   const project = await wallet.fetchProject(options.project);
   const { phase, deadline } = await project.market.holdout.read("competitionOf", project.id);
-  if (phase !== REGISTRATION) throw new Error("It is too late: this competition takes no more entries.");
+  if (phase !== REGISTRATION) throw new Error(TOO_LATE);
   const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
   requireOffer(relayers[0]);
   const confirmPayee = await preparePayee(wallet, relayers, project, payee);
@@ -105,6 +106,13 @@ async function storeBeforeChoice(relayers, { project, entry }, slots, leave) {
   }
 }
 
+// Return whether a relayer could not decrypt one of an account's entries.
+export async function needsResending(urls, projectId, address) {
+  const fetchStatus = (url) => fetchJson(`${url.replace(/\/+$/, "")}/v1/projects/${projectId}/accounts/${address}`);
+  const results = await Promise.allSettled(urls.map(fetchStatus));
+  return results.some(({ value }) => value?.entries.some((entry) => entry.needs_model));
+}
+
 // While claims are open, give an entry's file to the relayers that could not decrypt it. They still have its payee.
 export async function resendEntry(session, key, { model }, options) {
   const { wallet } = session;
@@ -137,8 +145,7 @@ export async function pickEntry(session, commitment, isPicked, options) {
   const picks = changePicks(await findPicks(relayers, project), commitment, isPicked, options.slots || RELAYED_SLOTS);
   await tellAll(holders, (relayer) => sendPicks(relayer, project, picks));
   if (!options.slots) return isHeld;
-  // One relayer alone could invent an entry with a high score.
-  const agreed = listHeld(holders[0]).filter((one) => haveAllResponded(relayers) && holders.every((holder) => listHeld(holder).includes(one)));
+  const agreed = listAgreed(relayers);
   const [, chosen] = await choose(relayers, project, isPicked ? [commitment, ...agreed] : agreed, { ...options, picks });
   return chosen.includes(commitment);
 }

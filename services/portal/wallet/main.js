@@ -1,15 +1,15 @@
 // Entry point of the wallet pages. A button or form with `data-action` runs that action, with its other data attributes
 // and its fields as options. Handlers are on the document, because live updates replace parts of the page.
-import { downloadBackup, findAccount, listLinkAccounts, restoreAccount, setVisitor, signOut, signOutOfClasses } from "./account.js";
+import { followSession, hasStorage, isJoinLink } from "../pages/static/session.js";
+import { downloadBackup, findAccount, listLinkAccounts, listSignedOutAccounts, restoreAccount, setVisitor, signInAgain, signOut } from "./account.js";
 import { connect, connectWithKey, explain, reconnect, shorten } from "./chain.js";
 import { create, runInDialog } from "./dialog.js";
 import { enter, register } from "./entering.js";
-import { isJoinLink, openJoinLink } from "./join_links.js";
+import { openJoinLink } from "./join_links.js";
 import * as owner from "./owner.js";
 import { fetchStakeCredit, withdraw } from "./payments.js";
 import { setName, withdrawForFree } from "./relayer.js";
 import * as submissions from "./submissions.js";
-import { hasStorage } from "./tickets.js";
 import { UploadForm } from "./upload_form.js";
 
 export { computeCid, validateModelFile, validateParameters, validateStateDict } from "./parameters.js"; // for tests
@@ -38,7 +38,7 @@ const ACTIONS = {
   close: owner.close,
   withdraw_escrow: owner.withdrawEscrow,
 };
-const ACCOUNT_ACTIONS = { backup: downloadBackup, restore: restoreAccount, sign_out: signOut, leave: signOutOfClasses };
+const ACCOUNT_ACTIONS = { backup: () => downloadBackup(findAccount()), restore: restoreAccount, sign_out: signOut };
 const SIGNED_ACTIONS = ["set_name", "withdraw_for_free"]; // they send no transaction, so they need no wallet
 
 const find = (id) => document.getElementById(id);
@@ -47,6 +47,7 @@ const network = JSON.parse(page.network);
 const providers = new Map(); // by name, as EIP-6963 announces them
 const uploadForm = find("upload") && new UploadForm(find("upload"), network, showBrowserAccount);
 let provider;
+let shownAddress;
 
 function run(element, title, fields = {}) {
   const { action, ...options } = element.dataset;
@@ -97,7 +98,9 @@ function showAccount(wallet) {
 
 // Show the account whose secret this browser holds.
 function showBrowserAccount() {
-  const [section, { address, joinCode } = {}] = [find("browser-account"), findAccount()];
+  const [section, { address, joinCode, name } = {}] = [find("browser-account"), findAccount()];
+  if (address !== shownAddress && find("joined")?.matches(".callout")) find("joined").replaceChildren(); // it spoke to somebody else
+  shownAddress = address;
   const classes = joinCode || location.pathname === "/account" ? listLinkAccounts() : [];
   const states = { linked: classes.length, unlinked: !joinCode, present: address && !joinCode, absent: !address && !classes.length };
   for (const part of document.querySelectorAll("[data-if]")) part.hidden = !states[part.dataset.if];
@@ -107,7 +110,20 @@ function showBrowserAccount() {
     Object.assign(section.querySelector("a"), { href: `/accounts/${address}`, textContent: shorten(address) });
     setVisitor(address);
   }
-  uploadForm?.showAccount(address);
+  showSignedOutAccounts(joinCode ? [] : listSignedOutAccounts());
+  uploadForm?.showAccount(address, name);
+}
+
+function showSignedOutAccounts(accounts) {
+  const buttons = accounts.map((account) => {
+    const onclick = () => {
+      signInAgain(account);
+      showBrowserAccount();
+    };
+    return create("button", `Sign in as ${shorten(account.address)}`, { className: "small", onclick });
+  });
+  find("signed-out").querySelector(".buttons").replaceChildren(...buttons);
+  find("signed-out").hidden = !accounts.length;
 }
 
 async function followJoinLink() {
@@ -116,11 +132,10 @@ async function followJoinLink() {
   history.replaceState(null, "", location.pathname); // a student may share the page's address, or the screen
   const show = (className, textContent) => Object.assign(find("joined"), { className, textContent });
   show("busy", "Checking your join link…");
-  await openJoinLink(link, network).then(
-    () => show("callout good", "Your join link has signed you in. Keep it to yourself, and open it again on any device."),
-    (error) => show("callout bad", explain(error)),
-  );
-  showBrowserAccount();
+  const error = await openJoinLink(link, network).catch((error) => error);
+  if (hasStorage()) showBrowserAccount();
+  if (error) show("callout bad", explain(error));
+  else show("callout good", "Your join link has signed you in. Keep it to yourself, and open it again on any device.");
 }
 
 async function showStakeCredit(wallet) {
@@ -156,7 +171,4 @@ if (find("joined")) {
   addEventListener("hashchange", followJoinLink);
   followJoinLink();
 }
-if (find("browser-account")) {
-  addEventListener("storage", ({ key }) => key?.startsWith("visitor") || showBrowserAccount()); // another tab has changed it
-  showBrowserAccount();
-}
+if (find("browser-account")) followSession(showBrowserAccount);

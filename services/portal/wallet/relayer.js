@@ -25,6 +25,7 @@ const TYPES = {
   Withdrawal: "address account,address token,address to,uint256 nonce,uint40 expiry",
 };
 const WITHDRAWAL_SECONDS = 365 * 86_400; // a withdrawal can be signed long before the prize is paid
+const DEADLINE_MARGIN_SECONDS = 60; // relayers up to 0.6.0 do not report theirs
 const POLL_MS = 2_000;
 const MAX_POLLS = 90;
 const TIMEOUT_MS = 30_000;
@@ -33,8 +34,8 @@ export class Relayer {
   static async connect(session, url) {
     session.dialog.say("Asking the relayer…");
     const relayer = Object.assign(new Relayer(), session, { listedUrl: url, url: url.replace(/\/+$/, "") });
-    const { address, protocol } = await relayer.request("relayer");
-    return Object.assign(relayer, { address: getAddress(address), takesPayees: protocol >= 2, isCurrent: protocol >= 3 });
+    const { address, protocol, deadline_margin_seconds: deadlineMargin = DEADLINE_MARGIN_SECONDS } = await relayer.request("relayer");
+    return Object.assign(relayer, { address: getAddress(address), deadlineMargin, takesPayees: protocol >= 2, isCurrent: protocol >= 3 });
   }
 
   request(path, options = {}) {
@@ -89,8 +90,8 @@ export class Relayer {
   }
 
   // Poll until `isDone` confirms on chain what the relayer has promised.
-  async waitFor(isDone) {
-    for (let poll = 0; poll < MAX_POLLS; poll++) {
+  async waitFor(isDone, polls = MAX_POLLS) {
+    for (let poll = 0; poll < polls; poll++) {
       if (await isDone()) return;
       this.dialog.say("Waiting for the network to record it…");
       await sleep(POLL_MS);

@@ -13,8 +13,10 @@ const MAX_COPIES = 3; // stops a server from asking for the same blocks forever
 const NO_ROUTE = [404, 405];
 const OUTAGES = [undefined, 429, 502, 503, 504];
 const RATE_LIMIT_DELAYS = [1, 4, 15, 20, 25]; // seconds; together they outlast the window of a minute
+// Relayers up to 0.6.0 send only the text of a refusal. zarathustra/relaying/codes.py lists the codes.
+const findOldCode = (message) => (String(message).includes("the account has signed a later choice") ? "later_choice" : "");
 
-// An error has the response's `status` and the server's `reason`, if there are any.
+// An error has the response's `status` and the server's `reason` and `code`, if there are any.
 export async function fetchJson(url, options = {}) {
   for (const delay of RATE_LIMIT_DELAYS) {
     try {
@@ -41,8 +43,8 @@ async function fetchOnce(url, { signal, ...options }) {
   }
   if (response.ok) return response.json();
   const { status } = response;
-  const { message, detail = `status ${status}`, reason } = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(`${host} refused the request: ${message || detail}`), { reason, status });
+  const { message, detail = `status ${status}`, reason, code = findOldCode(message) } = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(`${host} refused the request: ${message || detail}`), { reason, code, status });
 }
 
 // Send up to one block of nothing. Return false for a server of 0.4.0, which takes only whole files.

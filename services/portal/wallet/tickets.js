@@ -106,14 +106,6 @@ export function openStorage() {
   }
 }
 
-export function hasStorage() {
-  try {
-    return Boolean(localStorage);
-  } catch {
-    return false;
-  }
-}
-
 function encode(ticket) {
   return `${JSON.stringify(ticket, null, 2)}\n`;
 }

@@ -1,13 +1,15 @@
 // The form that takes a CSV file of predictions without a wallet (templates/competition/upload.html).
+import { isJoinLink } from "../pages/static/session.js";
 import { findAccount, findOrCreateAccount } from "./account.js";
 import { unpack } from "./archives.js";
-import { connectWithKey, explain } from "./chain.js";
+import { connectWithKey, explain, shorten } from "./chain.js";
 import { create } from "./dialog.js";
-import { enterForFree, pickEntry, resendEntry } from "./free_entry.js";
-import { isJoinLink, openJoinLink } from "./join_links.js";
+import { enterForFree, needsResending, pickEntry, resendEntry } from "./free_entry.js";
+import { openJoinLink } from "./join_links.js";
 import { encodeLookup } from "./lookup.js";
 import { parseRecipient } from "./payments.js";
 import { IdIndex, readPredictions } from "./predictions.js";
+import { NOT_INVITED } from "./registrar.js";
 import { fetchJson } from "./requests.js";
 import { containsSecret } from "./secrets.js";
 import { formatCount, TRY_COMMAND_LINE } from "./texts.js";
@@ -18,6 +20,7 @@ const MAX_FILE_MIB = 200; // a tab needs about ten times as much memory
 const MAX_NOTE = 200;
 const REFRESH_MS = 5_000;
 const NOT_SCORED = "This entry does not count, because it could not be scored. Your earlier entries still count. Submit it again later, or pick it.";
+const SWITCHED = "Somebody has signed in or out in another tab, so nothing was submitted. Check who is signed in, and choose the file again.";
 const NOT_COUNTED =
   "This entry does not count: your best public score or your picks come first, and those entries still count. To use this one instead, pick it.";
 
@@ -49,13 +52,17 @@ export class UploadForm {
     setInterval(() => document.hidden || this.#showEntries(), REFRESH_MS);
   }
 
-  // Show an account's wallet and entries, and nothing of the previous account.
-  showAccount(address) {
+  // Show an account's name, wallet and entries, and nothing of the previous account.
+  showAccount(address, name) {
+    const unnamed = address ? `Submit predictions as ${shorten(address)}` : "Submit predictions";
+    this.form.querySelector("button.main").textContent = name ? `Submit as ${name}` : unnamed;
     if (address === this.address) return;
     if (this.address) {
       this.form.reset();
       find("upload-status").hidden = find("own-entries").hidden = true;
+      if (find("resend")) find("resend").hidden = true;
     }
+    this.#shownEntries = undefined;
     this.address = address;
     if (this.form.elements.payee) this.form.elements.payee.value ||= openStorage().getItem(`payee-${address}`) ?? "";
     this.#showEntries();
@@ -112,14 +119,10 @@ export class UploadForm {
   async #enter(fields, status) {
     if (containsSecret(fields.note + fields.predictions.name)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
     const named = fields.payee && this.#parsePayee(fields.payee.trim(), status);
+    const shown = this.address;
     const files = await this.#convert(fields.predictions, status);
-    if (this.form.dataset.isClass && isJoinLink(fields.joinCode)) await openJoinLink(fields.joinCode, this.network);
-    const { key, address, joinCode = fields.joinCode?.split("#").at(-1) } = findOrCreateAccount();
+    const { key, address, joinCode = fields.joinCode?.split(/#|%23/).at(-1).split("&")[0] } = await this.#signIn(shown, fields.joinCode);
     const payee = named === "" && this.form.dataset.paysAccount ? address : named; // a class has no such field
-    if (address !== this.address) {
-      this.address = undefined; // keeps the form as it is
-      this.onNewAccount();
-    }
     const { releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
     // Submitting a file again must not erase its note.
@@ -127,7 +130,23 @@ export class UploadForm {
     const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, getNote, joinCode };
     const { counts, isProvisional, needsScore } = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
     if (payee) openStorage().setItem(`payee-${address}`, payee);
-    return counts ? ["good", describeResult(payee, address, isProvisional)] : ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
+    return counts ? ["good", describeResult(payee, address, isProvisional && this.network.hasReorgs)] : ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
+  }
+
+  // Return the account that submits: the one that the button has `shown`, a pasted link's, or a new one.
+  async #signIn(shown, joinCode = "") {
+    if (findAccount()?.address !== shown) {
+      this.onNewAccount();
+      find("upload-status").hidden = false;
+      throw new Error(SWITCHED);
+    }
+    if (this.#rule.slots && !shown && !joinCode.trim()) throw new Error(NOT_INVITED);
+    if (this.form.dataset.isClass && isJoinLink(joinCode)) {
+      await openJoinLink(joinCode, this.network).finally(() => (find("upload-status").hidden = false));
+    }
+    const account = findOrCreateAccount();
+    this.onNewAccount();
+    return account;
   }
 
   #parsePayee(text, status) {
@@ -173,8 +192,19 @@ export class UploadForm {
     if (address !== this.address) return;
     section.classList.add("mine");
     for (const button of section.querySelectorAll("[data-pick]")) button.hidden = false;
-    if (section.innerHTML !== this.#shownEntries) find("own-entries").replaceChildren(section);
-    [this.#shownEntries, find("own-entries").hidden] = [section.innerHTML, false];
+    if (section.innerHTML !== this.#shownEntries) {
+      this.#shownEntries = section.innerHTML;
+      find("own-entries").replaceChildren(section);
+      dispatchEvent(new Event("content")); // for pages/static/portal.js
+    }
+    find("own-entries").hidden = false;
+    if (find("resend")?.hidden && section.querySelector("[data-may-resend]")) await this.#offerResending(address);
+  }
+
+  // The list cannot tell an entry that was replaced from one that could not be decrypted, but the relayers can.
+  async #offerResending(address) {
+    const isNeeded = await needsResending(this.network.relayerUrls, this.#rule.project, address);
+    if (isNeeded && address === this.address) find("resend").hidden = false;
   }
 }
 

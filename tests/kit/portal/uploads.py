@@ -1,5 +1,6 @@
 """A competition on predictions with two relayers and a portal, and a visitor who has only a browser."""
 
+import re
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
@@ -50,7 +51,7 @@ async def submit_form(tab: Page, **fields: str) -> str:
     """Submit the chosen file with these fields, and return the result's text."""
     for name, value in fields.items():
         await tab.fill(f"#upload [name={name}]", value)
-    await tab.get_by_role("button", name="Submit predictions").click()
+    await tab.locator("#upload").get_by_role("button", name=re.compile("^Submit")).click()
     await tab.locator("#upload-text.callout").wait_for()
     return await tab.inner_text("#upload-status")
 

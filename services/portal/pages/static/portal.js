@@ -1,9 +1,12 @@
-// Optional enhancements: live updates, relative times, copy buttons and the visitor's own rows. Every page works without them.
+// Optional enhancements: live updates, local and relative times, copy buttons and the visitor's own rows. Every page works without them.
 "use strict";
 
 const main = document.getElementById("main");
 const units = [["day", 86400], ["hour", 3600], ["minute", 60]];
 const words = new Intl.RelativeTimeFormat("en", { numeric: "auto" });
+const localTime = new Intl.DateTimeFormat("en-US", {
+  day: "numeric", month: "short", year: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short",
+});
 
 function describeAge(seconds) {
   const [unit, length] = units.find(([, length]) => seconds >= length) ?? ["second", 1];
@@ -14,6 +17,18 @@ function tellAges() {
   for (const time of document.querySelectorAll("time.ago")) {
     time.title ||= time.textContent;
     time.textContent = describeAge(Math.max(0, (Date.now() - Date.parse(time.dateTime)) / 1000));
+  }
+}
+
+// The server writes "8 Jan 2027, 05:28 UTC", which stays in the tooltip.
+function showLocalTimes() {
+  for (const time of main.querySelectorAll("time:not(.ago)")) {
+    const fields = localTime.formatToParts(new Date(time.dateTime)).map(({ type, value }) => [type, value]);
+    const { day, month, year, hour, minute, timeZoneName } = Object.fromEntries(fields);
+    const text = `${time.matches(".estimate") ? "about " : ""}${day} ${month} ${year}, ${hour}:${minute} ${timeZoneName}`;
+    if (text === time.textContent) continue;
+    time.title ||= time.textContent;
+    time.textContent = text;
   }
 }
 
@@ -93,6 +108,7 @@ function markVisitor() {
 function decorate() {
   markVisitor();
   tellAges();
+  showLocalTimes();
   offerCopies();
 }
 
@@ -135,6 +151,7 @@ function follow(project) {
 let parts = [...main.querySelectorAll("[id]")].map((part) => ({ id: part.id, html: part.innerHTML }));
 decorate();
 main.querySelectorAll(".holder").forEach(followHolder);
-for (const event of ["storage", "visitor"]) addEventListener(event, markVisitor);
+for (const event of ["storage", "visitor", "session"]) addEventListener(event, markVisitor);
+addEventListener("content", showLocalTimes);
 setInterval(tellAges, 30_000);
 if ("live" in main.dataset) follow(main.dataset.live);

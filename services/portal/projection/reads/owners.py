@@ -21,6 +21,7 @@ COUNTED_AS: Final = {
     Ending.WITHHELD: "withheld",
     Ending.UNUSABLE: "withheld",
     Ending.RANKED: "ranked",
+    Ending.FINISHED: "ranked",
 }
 
 
@@ -33,13 +34,14 @@ async def read_owner_record(connection: AsyncConnection, owner: str) -> OwnerRec
 
 def build_owner_record(hosted: Sequence[Project], now: datetime | None) -> OwnerRecord:
     competitions = [project.competition for project in hosted if project.competition]
+    owing_release = [project.competition for project in hosted if project.competition and not project.is_graded_by_host]
     by_token: dict[str, list[Project]] = {}
     for project in hosted:
         by_token.setdefault(project.token, []).append(project)
     return OwnerRecord(
         **Counter(map(_classify, competitions)),
         competitions=len(competitions),
-        late_releases=sum(is_release_late(one, now) for one in competitions) if now else 0,
+        late_releases=sum(is_release_late(one, now) for one in owing_release) if now else 0,
         prizes=tuple(_sum_prizes(by_token[token]) for token in sorted(by_token)),
     )
 

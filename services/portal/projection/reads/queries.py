@@ -26,7 +26,14 @@ from sqlalchemy import (
 )
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.projection.competitions import ENDINGS, OBSTACLES, RANKING, advance_phase
+from services.portal.projection.competitions import (
+    ENDINGS,
+    GRADING,
+    OBSTACLES,
+    RANKING,
+    advance_phase,
+    find_class_ending,
+)
 from services.portal.projection.history import read_rotated_keys
 from services.portal.projection.metadata import merge_about
 from services.portal.projection.prizes import build_prize, describe_prize
@@ -55,7 +62,6 @@ from services.portal.schemas import (
     Competition,
     DataFiles,
     DataSource,
-    Ending,
     LeaderboardRow,
     Operator,
     Page,
@@ -441,8 +447,12 @@ def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project
         competition = replace(competition, prize=describe_prize(prize))
     never_opened = project.competition is None and not is_open
     obstacle = offer.obstacle if never_opened else OBSTACLES.get(competition.phase, offer.obstacle)
-    if project.is_class and competition.claims_until:
-        obstacle, competition = RANKING, replace(competition, ending=Ending.RANKED if competition.ending else None)
+    if project.is_class:
+        ending = find_class_ending(competition, host_grades=project.is_graded_by_host, now_s=tip.time_s)
+        competition = replace(competition, ending=ending)
+        obstacle = RANKING if competition.claims_until else obstacle
+    if project.is_graded_by_host and competition.phase == Phase.AWAITING_TEST_SET.name:
+        obstacle = GRADING
     obstacle = ENDINGS[competition.ending] if competition.ending else obstacle
     project = replace(project, competition=competition, score_to_beat=None, obstacle=obstacle)
     return project if obstacle else replace(project, reward=str(offer.reward), winners=1)

@@ -15,6 +15,7 @@ from services.portal.pages.wallet import find_origin
 from services.portal.schemas import Submission, Token
 from services.portal.tokens import format_token_amount
 from zarathustra.cli.main import cli
+from zarathustra.relaying.responses import Baseline
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
 BASELINE = Submission(
@@ -149,3 +150,9 @@ def test_margin_is_shown_without_the_chains_rounding_error() -> None:
 def test_score_to_beat_never_rounds_to_the_champions(to_beat, shown):
     loss, champion = Metric("loss", -1), -1_548_000
     assert f"{loss.value_beside(champion, to_beat)} {loss.value_beside(to_beat, champion)}" == shown
+
+
+def test_scores_in_one_column_have_the_same_decimals() -> None:
+    public = Metric().align([885_000, 880_000, None], Baseline(500_000, 10_000))
+    assert list(public.values()) == ["0.885", "0.880", "–"]
+    assert list(Metric("RMSE", -1).align([-9_876_000, -10_123_000]).values()) == ["9.876", "10.123"]

@@ -22,6 +22,7 @@ from zarathustra.starter_kit.free_entry import (
     FREE_ACCOUNT,
     FREE_RULES,
     FREE_STEPS,
+    GRADED_CLASS_RULES,
 )
 from zarathustra.starter_kit.install_source import build_requirement, find_install_source
 from zarathustra.starter_kit.pretrained_training import Guide
@@ -276,6 +277,8 @@ class Brief:
     has_own_module: bool = False  # whether entries are state dicts of the owner's torch module
     block_seconds: float = 12.0
     closes_at: datetime | None = None  # the expected time of the block `open_until`
+    host_grades: bool = False  # whether the host of a class can read the entries
+    deadline_margin: int = 0  # the seconds before the deadline in which relayers take no entries
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -442,7 +445,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
 def _choose_templates(brief: Brief) -> tuple[str, str, str]:
     """Return the templates of a competition's rules, of the account's set-up, and of the steps from `submit` on."""
     if brief.is_class:
-        return CLASS_RULES, CLASS_ACCOUNT, ENCRYPTED_STEPS
+        return GRADED_CLASS_RULES if brief.host_grades else CLASS_RULES, CLASS_ACCOUNT, ENCRYPTED_STEPS
     if not brief.is_free:
         return COMPETITION_RULES, ACCOUNT, PAYING_STEPS + WITHDRAW
     if brief.has_release_key:
@@ -461,7 +464,11 @@ def _describe_counting(brief: Brief) -> str:
 
 
 def _write_deadline(brief: Brief) -> str:
-    return format_date(brief.deadline) if brief.deadline else "a date that the host has not set yet"
+    return (
+        format_date(brief.deadline - brief.deadline_margin)
+        if brief.deadline
+        else "a date that the host has not set yet"
+    )
 
 
 def write_invitation(

@@ -2,6 +2,8 @@
 
 from typing import Final
 
+from zarathustra.core.formatting.classes import HOST_GRADES_RULE
+
 FREE_RULES: Final = """\
 This is a competition with at most one winner. Entering is free: a relayer pays the gas. You register a hash of your
 entry before the deadline. The host then releases the test set, and you score your entry on it yourself. If it beats
@@ -59,6 +61,10 @@ score all entries, and claim the prize for the best. Operators verify that claim
 CLASS_RULES: Final = """\
 This competition is by invitation. Your entries are stored encrypted, and are scored and ranked once the test set is
 released. The host can move the deadline later: `zarathustra project show` has the current one."""
+
+GRADED_CLASS_RULES: Final = f"""\
+This class is by invitation, and your entries are stored encrypted. {HOST_GRADES_RULE} There is a final ranking only if
+the test set is released. The host can move the deadline later: `zarathustra project show` has the current one."""
 
 CLASS_ACCOUNT: Final = """\
 ```sh

@@ -45,8 +45,8 @@ from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, finish_sign_in
 from zarathustra.sdk.competitions.entrant.joining import describe_sign_in, open_join_link
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.config import Network, load_network_file
-from zarathustra.sdk.network.published import fetch_network_file
+from zarathustra.sdk.network.config import Network, NetworkFile, load_network_file
+from zarathustra.sdk.network.published import PrivateNetworkError, fetch_network_file
 from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.account_secret import parse_secret
@@ -208,7 +208,7 @@ def join(context: click.Context, link: str | None, tickets: TicketFolder, as_jso
     Without LINK, it is read from a prompt or from standard input, and stays out of your shell's history.
     """
     website, code, name = begin_sign_in(link or _read_secret("Join link"))
-    file = asyncio.run(fetch_network_file(website, is_private=context.meta[IS_PRIVATE]))
+    file = _fetch_class_network(website, is_private=context.meta[IS_PRIVATE])
 
     async def open_link(client: Client) -> list[Notice]:
         await open_join_link(client, tickets, code)
@@ -226,6 +226,20 @@ def join(context: click.Context, link: str | None, tickets: TicketFolder, as_jso
     steps.add("get the data", f"zarathustra project pull {code.project_id}")
     steps.add("then run", f"zarathustra submission submit {code.project_id} FILE")
     steps.finish()
+
+
+def _fetch_class_network(website: str, *, is_private: bool) -> NetworkFile:
+    """Download a website's network file. On a terminal, a student can allow a private network without the option."""
+    try:
+        return asyncio.run(fetch_network_file(website, is_private=is_private))
+    except PrivateNetworkError:
+        question = (
+            f"{website!r} is a private network, which can use plain HTTP, and can send your requests to your intranet "
+            "and to this machine. Do you trust it?"
+        )
+        if not (sys.stdin.isatty() and click.confirm(question, err=True)):
+            raise
+    return asyncio.run(fetch_network_file(website, is_private=True))
 
 
 def _read_secret(prompt: str = "Secret") -> str:

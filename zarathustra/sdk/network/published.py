@@ -20,6 +20,10 @@ TIMEOUT_SECONDS: Final = 30.0
 ADD_PRIVATE: Final = "add --allow-private-network, or private=True in Python"
 
 
+class PrivateNetworkError(Invalid):
+    """A network is private, or has no TLS, and the user has not allowed that."""
+
+
 async def fetch_network_file(website: str, *, is_private: bool = False) -> NetworkFile:
     """Download the network file from a website's URL, or from the file's own URL.
 
@@ -30,8 +34,11 @@ async def fetch_network_file(website: str, *, is_private: bool = False) -> Netwo
     try:
         url = parse_secure_url(website, "the website's URL", allows_http=is_private)
     except Invalid as error:
-        error.add_note(f"For a private network without TLS, {ADD_PRIVATE}.")
-        raise
+        if is_private or not website.lower().startswith("http://"):
+            raise
+        refusal = PrivateNetworkError(error.reason, error.message)
+        refusal.add_note(f"For a private network without TLS, {ADD_PRIVATE}.")
+        raise refusal from error
     url = url if url.suffix == ".json" else url / FILE_NAME
     try:
         file = parse_network_file(decode_text(await _download(url)), None)
@@ -54,7 +61,7 @@ def validate_privacy(file: NetworkFile, *, is_private: bool) -> None:
     """Raise Invalid(BAD_SETTING) unless the user and the file agree on whether the network is private."""
     if file.is_private and not is_private:
         risk = "this is a private network, which can send your requests to your intranet and to this machine"
-        raise Invalid(Reason.BAD_SETTING, f"{risk}. If you trust its server, {ADD_PRIVATE}")
+        raise PrivateNetworkError(Reason.BAD_SETTING, f"{risk}. If you trust its server, {ADD_PRIVATE}")
     if is_private and not file.is_private:
         raise Invalid(
             Reason.BAD_SETTING, "this is not a private network: leave out --allow-private-network, or private=True"

@@ -31,6 +31,7 @@ from zarathustra.kinds.scripts import build_training_files
 from zarathustra.legacy.competitions.texts import describe_weaker_rules
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.relayers import fetch_deadline_margin
 from zarathustra.sdk.projects.download import fetch_artefacts, name_files
 from zarathustra.sdk.projects.engines import describe_engine_warning
 from zarathustra.sdk.projects.folder import (
@@ -115,6 +116,8 @@ async def build_starter_kit(
         periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
         prize = replace((await fetch_prize_terms(reader, project_id)).prize, measure=measure)
         release = reader.network.deployment.get_release(project_id)
+        if competition.deadline and competition.has_check:  # relayers serve no earlier kind
+            brief = replace(brief, deadline_margin=await fetch_deadline_margin(reader.network))
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
         brief = replace(
             brief,
@@ -122,6 +125,7 @@ async def build_starter_kit(
             has_release_key=about.release_key is not None,
             counts_best=about.counts_best,
             released_by=about.released_by,
+            host_grades=about.host_grades,
         )
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
@@ -168,7 +172,7 @@ def _add_competition(brief: Brief, competition: Competition, prize: Prize, relea
     else:
         promise = describe_weaker_rules(release)
     invitation = write_competition_invitation(
-        prize.measure, Micro(prize.min_gain), total, deadline=competition.deadline, prize=prize
+        prize.measure, Micro(prize.min_gain), total, deadline=competition.deadline - brief.deadline_margin, prize=prize
     )
     return replace(
         brief,

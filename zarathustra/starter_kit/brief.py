@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Final
 
 from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
-from zarathustra.core.competition.counting import RELAYED_SLOTS, describe_counting
+from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, describe_counting
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_blocks, format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
@@ -456,7 +456,7 @@ def _choose_templates(brief: Brief) -> tuple[str, str, str]:
 def _describe_counting(brief: Brief) -> str:
     if not (brief.slots or (brief.is_free and brief.has_release_key)):
         return "You can submit several times; the best on the test set counts."
-    counting = describe_counting(brief.slots or RELAYED_SLOTS, counts_best=brief.counts_best)
+    counting = describe_counting(brief.slots or KEPT_PER_ACCOUNT, counts_best=brief.counts_best)
     start = (
         "The host gives you the join code." if brief.slots and not brief.is_class else "You can submit several times."
     )

@@ -10,7 +10,6 @@ from typing import Final
 from zarathustra.core.types import Micro
 
 KEPT_PER_ACCOUNT: Final = 3  # entries that count at a relayer, in a competition that is open to everyone
-RELAYED_SLOTS: Final = KEPT_PER_ACCOUNT
 
 
 @dataclass(frozen=True)
@@ -23,24 +22,24 @@ class Candidate:
 
 
 def select_counting(
-    candidates: Iterable[Candidate], picks: Collection[bytes], *, slots: int, counts_best: bool
+    candidates: Iterable[Candidate], picks: Collection[bytes], *, limit: int, counts_best: bool
 ) -> tuple[bytes, ...]:
-    """Return the commitments that count, the oldest first.
+    """Return the commitments that count, at most `limit`, the oldest first.
 
-    The entrant's picks get the first slots, then the best public score, and then the latest entries. Of equal scores,
+    The entrant's picks come first, then the best public score, and then the latest entries. Of equal scores,
     the latest is the best. Competitions that were published before 0.6.0 lack `counts_best`, and ignore the scores.
     """
     latest = sorted(candidates, key=lambda one: (one.sequence, one.commitment), reverse=True)
     scored = [one for one in latest if counts_best and one.public_score is not None]
     best = max(scored, key=lambda one: one.public_score or 0, default=None)
-    counting = sorted(latest, key=lambda one: (one.commitment not in picks, one != best))[:slots]
+    counting = sorted(latest, key=lambda one: (one.commitment not in picks, one != best))[:limit]
     return tuple(one.commitment for one in reversed(latest) if one in counting)
 
 
-def describe_counting(slots: int, *, counts_best: bool) -> str:
+def describe_counting(limit: int, *, counts_best: bool) -> str:
     """Return the entries that count by default in words, such as "your latest entry"."""
     latest = ("", "your latest entry", "your latest two entries", "your latest three entries")
     if not counts_best:
-        return latest[slots]
+        return latest[limit]
     others = ("", " and your latest other one", " and your latest two others")
-    return f"your entry with the best public score{others[slots - 1]}"
+    return f"your entry with the best public score{others[limit - 1]}"

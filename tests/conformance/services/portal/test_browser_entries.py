@@ -277,7 +277,7 @@ def test_browser_selects_the_same_entries_as_the_command_line() -> None:
         scores = {name: score for name, score in zip("abcd", values, strict=True) if score is not None}
         calls.append(("selectCounting", [*"abcd"], scores, [*picks], slots, counts_best))
         candidates = [Candidate(name, number, scores.get(name)) for number, name in enumerate("abcd")]
-        expected.append([*select_counting(candidates, picks, slots=slots, counts_best=counts_best)])
+        expected.append([*select_counting(candidates, picks, limit=slots, counts_best=counts_best)])
     assert run_script(*calls) == expected
 
 

@@ -25,4 +25,4 @@ ENTRIES = [Candidate(name, number, score) for number, (name, score) in enumerate
 )
 def test_picks_then_the_best_then_the_latest_count(slots, picks, counts_best, expected):
     for arrivals in permutations(ENTRIES):
-        assert b"".join(select_counting(arrivals, picks, slots=slots, counts_best=counts_best)) == expected
+        assert b"".join(select_counting(arrivals, picks, limit=slots, counts_best=counts_best)) == expected

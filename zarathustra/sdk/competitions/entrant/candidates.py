@@ -76,7 +76,7 @@ def list_kept(view: RelayerView, preferences: Preferences, tickets: Sequence[Tic
     ]
     counts_best = preferences.counts_best or view.offer.counts_best
     kept = select_counting(
-        [*own.values(), *foreign], picks.commitments, slots=KEPT_PER_ACCOUNT, counts_best=counts_best
+        [*own.values(), *foreign], picks.commitments, limit=KEPT_PER_ACCOUNT, counts_best=counts_best
     )
     return [ticket for ticket, candidate in own.items() if candidate.commitment in kept]
 

@@ -174,7 +174,7 @@ class Registrar:
         preferences, scores = self._file.load(), self._list_scores(views)
         candidates = {one: Candidate(one, number, scores.get(one)) for number, one in enumerate(ordered)}
         picks = find_picks(preferences, views).commitments
-        return select_counting(candidates.values(), picks, slots=slots, counts_best=preferences.counts_best)
+        return select_counting(candidates.values(), picks, limit=slots, counts_best=preferences.counts_best)
 
     def _list_scores(self, views: Sequence[RelayerView]) -> dict[bytes, Micro]:
         return list_scores(self._file.load(), list_tickets(self._client, self._folder, self._project_id), views)

@@ -170,7 +170,7 @@ def test_pipeline_of_the_entrant_guide_is_registered_and_a_misread_model_only_wi
     run_command(f"zarathustra project init riders --data riders.csv {options}")
     run_command("zarathustra project publish riders --yes --key-file owner.json")
 
-    section, names = read_section("enter.md", "Add features of your own"), {}
+    section, names = read_section("../reference/entering.md", "Add features of your own"), {}
     for language, text in re.findall(r"^```(sh|py)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
         run_command(text) if language == "sh" else exec(text, names)  # noqa: S102  (the guide's own program)
     out, err = capsys.readouterr()

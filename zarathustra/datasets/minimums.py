@@ -22,5 +22,5 @@ PRIZE_MINIMUMS: Final = Minimums(
 )
 # Luck costs no money in a class. Operators and relayers need BLOCKS training rows and leaderboard rows.
 CLASS_MINIMUMS: Final = Minimums(
-    hidden_rows=MIN_CLASS_ROWS, hidden_groups=5, training_rows=50, leaderboard_rows=50, leaderboard_groups=2
+    hidden_rows=MIN_CLASS_ROWS, hidden_groups=3, training_rows=50, leaderboard_rows=50, leaderboard_groups=2
 )

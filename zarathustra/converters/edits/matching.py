@@ -58,7 +58,8 @@ def _find_recoded_columns(given: Array, own: Array) -> list[int]:
     has_many_combinations = len(np.unique(keys)) >= MIN_COMBINATIONS
     has_lost_values = not any(np.isin(own[:, at], given[:, at]).all() for at in edited)
     if not is_whole:
-        return edited if has_many_combinations and has_lost_values and not _has_every_copy(given, own) else []
+        is_oversampled = _has_every_copy(given, own) and not _has_every_copy(given[:, kept], own[:, kept])
+        return edited if has_many_combinations and has_lost_values and not is_oversampled else []
     return edited if has_many_combinations or (has_lost_values and shifts[edited].min() > MIN_DEVIATIONS) else []
 
 

@@ -63,7 +63,7 @@ def find_leaks_in_split(
     warnings = _check_ids(solution, targets, remedy) if has_own_ids else []
     inputs = _parse_inputs(test.raw, test.id_columns)
     for columns in _find_leaking_columns(inputs, targets[test.rows], has_classes=has_classes):
-        warnings.append(_describe_leak(columns, test.name, "with --drop"))
+        warnings.append(_describe_leak(columns, test.name, "with --drop, unless the task is meant to be this easy"))
     if training is not None and (count := _count_labelled_rows(training, _join(training, test), solution, targets)):
         warnings.append(
             f"{count:,} test rows are duplicates of training rows, so entrants can look up their labels. Remove the "

@@ -7,6 +7,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.competition import Claim, Competition, Ending, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
+from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.competitions import OWNER_CAVEAT, describe_keeper
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED
@@ -35,10 +36,13 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
     prize = build_prize(project.params, details.guaranteed, found.token, measure)
     prize = add_baseline(prize, found.metadata, found.baseline_test_score)
     has_cancel_period = is_early and get_ruleset(competition).has_owner_deadlines
+    host_grades = found.metadata is not None and found.metadata.host_grades and not prize.total
+    hidden = "hidden" if host_grades or competition.phase.is_over else "hidden until after the deadline"
     described = {
         "competition": describe_progress(project, competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
-        "test data": f"{rows}, {'released' if competition.has_data else 'hidden until after the deadline'}",
+        "test data": f"{rows}, {'released' if competition.has_data else hidden}",
+        "grading": HOST_GRADES_RULE if host_grades else "",
         "trust": describe_keeper(found.metadata.released_by) if found.metadata and found.metadata.released_by else "",
         "baseline": _describe_baseline(found, measure),
         "champion": f"{winner}. {luck}".removesuffix(". ") if project.champion_index else "",

@@ -1,5 +1,6 @@
 """`zarathustra project top-up`, `close` and `withdraw`: manage a published project's escrow."""
 
+import sys
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
@@ -9,13 +10,13 @@ import click
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
-from zarathustra.cli.context import ID, Account, F, echo_command_result, signing_options
+from zarathustra.cli.context import ID, Account, F, echo_command_result, signing_options, wrap
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.competitions.host.closing import close_project, describe_closing
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
@@ -60,13 +61,18 @@ def _parse_amount(option: str, text: str, token: Token) -> Wei:
 
 
 @click.command()
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation. Without a terminal, it never asks.")
 @call_options
-def close(project_id: int, **options: Any) -> None:
+def close(project_id: int, yes: bool = False, **options: Any) -> None:
     """Stop accepting submissions. Queued ones are still evaluated and paid.
 
     A competition with a guaranteed prize can be cancelled only on its first day, and any other until its test set is
     released. After that, close it once it is over. `project withdraw` then returns what was not spent.
     """
+    effect = read(options["network"], partial(describe_closing, project_id=ProjectId(project_id)))
+    click.echo(wrap(effect, indent=0), err=True)
+    if sys.stdin.isatty() and not (yes or options["as_json"]):
+        click.confirm("close it", abort=True, err=True)
     send_call("closed", project_id, close_project, **options)
     keep_champion(options["network"], ProjectId(project_id))
 

@@ -10,24 +10,30 @@ from typing import Any, cast
 
 import click
 
-from zarathustra.cli.context import FILE, ID, NEW_FILE, Account, F, echo_json, signing_options
-from zarathustra.cli.owner.relayers import print_warning
+from zarathustra.cli.context import FILE, FOLDER, ID, NEW_FILE, Account, F, echo_json, signing_options, wrap
 from zarathustra.cli.running import act, read
 from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.competitions.host import invitations
-from zarathustra.sdk.competitions.host.grades import fetch_grades
-from zarathustra.sdk.competitions.host.rosters import Person, list_people
+from zarathustra.sdk.competitions.host.grading import GradingOptions, grade_class
+from zarathustra.sdk.competitions.host.rosters import Roster, load_roster
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.system.atomic_files import PRIVATE
 
 
 def roster_options(command: F) -> F:
-    """Add --names and --count, which the command receives as `people`, and --output."""
+    """Add --names and --count, which the command receives as `people`, and --key and --output."""
 
-    @click.option("--names", type=FILE, help="The roster: a CSV export, or one name per line. It is not published.")
+    @click.option("--names", type=FILE, help="The roster: a CSV or Excel export, or one name per line. It stays here.")
     @click.option("--count", type=int, help="Number the people from 1 to this instead. Raise it to add more.")
+    @click.option(
+        "--key",
+        metavar="COLUMN",
+        help="The roster's column that identifies students. By default, the one that you last invited with, or else "
+        "the e-mail address, a student ID or the name.",
+    )
     @click.option("--output", type=NEW_FILE, help="Write the CSV to this file, in an encoding that Excel detects.")
     @wraps(command)
     def with_people(*arguments: Any, names: Path | None, count: int | None, output: Path | None, **options: Any) -> Any:
@@ -35,7 +41,7 @@ def roster_options(command: F) -> F:
             raise click.UsageError("pass either --names FILE or --count NUMBER")
         if names and output and output.exists() and output.samefile(names):
             raise click.UsageError("--output would overwrite the roster")
-        return command(*arguments, people=list_people(names or count or 0), output=output, **options)
+        return command(*arguments, people=load_roster(names or count or 0), output=output, **options)
 
     return cast(F, with_people)
 
@@ -46,11 +52,12 @@ def roster_options(command: F) -> F:
 @click.option("--website", metavar="URL", help="The website that the links lead to. By default, the network's own.")
 @click.option("--replace", metavar="PERSON", help="Revoke the link and the entries of this name, e-mail address or ID.")
 @signing_options
-def invite(
+def invite(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     network: Network,
     account: Account,
     project_id: ProjectId,
-    people: list[Person],
+    people: Roster,
+    key: str | None,
     output: Path | None,
     website: str | None,
     replace: str | None,
@@ -60,7 +67,7 @@ def invite(
 
     A person keeps the same link until you replace it, so run this again to add people, or to see who has joined.
     """
-    issue = partial(invitations.invite, website=website, replace=replace, notify=print_warning)
+    issue = partial(invitations.invite, website=website, replace=replace, key=key, notify=_print_notice)
     issued = act(network, account.unlock(), lambda client: issue(client, project_id, people))
     _show_table(project_id, "invitations", issued, output, as_json=as_json)
     if as_json:
@@ -77,16 +84,44 @@ def invite(
 @click.command()
 @click.argument("project_id", type=ID)
 @roster_options
+@click.option("--save-entries", type=FOLDER, help="Save each entry that counts in this folder, predictions as CSV.")
+@click.option(
+    "--late",
+    type=(str, FILE),
+    metavar="STUDENT FILE",
+    multiple=True,
+    help="Score a file in the column late_score of this name, e-mail address or ID. Repeat it for several students.",
+)
+@click.option("--test-set", type=FILE, help="The hidden test set. By default, the copy that `project publish` saved.")
+@click.option("--folder", type=FOLDER, help="The project's folder, in case the network no longer has its files.")
 @signing_options
 def grades(
-    network: Network, account: Account, project_id: ProjectId, people: list[Person], output: Path | None, as_json: bool
+    network: Network,
+    account: Account,
+    project_id: ProjectId,
+    people: Roster,
+    output: Path | None,
+    as_json: bool,
+    late: Sequence[tuple[str, Path]],
+    **others: Any,
 ) -> None:
-    """Print the grade sheet as CSV: each person's place, final and public score, and number and times of entries.
+    """Score a class's entries on this machine, and print the grade sheet as CSV.
 
-    Use the roster that you gave to `project invite`. Scores are in the metric's own unit, and times in UTC.
+    Run this after the deadline, with the roster that you gave to `project invite` or a later export of it. It needs no
+    release of the test set. Scores are in the metric's own unit, and times in UTC. If a row has no score, its note
+    says why. Classes from before release 0.7.0 and competitions with a prize get the relayers' scores instead.
     """
-    rows = act(network, account.unlock(), lambda client: fetch_grades(client, project_id, people, notify=print_warning))
+    if len(dict(late)) < len(late):
+        raise click.UsageError("pass --late only once for each student")
+    options = GradingOptions(late=dict(late), **others)
+    rows = act(
+        network, account.unlock(), lambda client: grade_class(client, project_id, people, options, _print_notice)
+    )
     _show_table(project_id, "grades", rows, output, as_json=as_json)
+
+
+def _print_notice(notice: Notice) -> None:
+    click.echo(wrap(f"{notice.label}: {notice.text}", indent=0), err=True)
 
 
 def _show_table(
@@ -105,11 +140,20 @@ def _show_table(
         click.echo(f"Wrote {len(rows):,} {name} to {output}.\n" if output else _format_csv(rows), nl=False)
 
 
-def _format_csv(rows: Sequence[Mapping[str, object]]) -> str:
-    """Format rows without the columns that do not apply, such as `email` for a plain list of names."""
-    columns, text = [name for name in rows[0] if any(row[name] != "" for row in rows)], StringIO()
-    table = csv.writer(text, lineterminator="\n")
-    table.writerow(columns)
-    for row in rows:
-        table.writerow(escape_cell(one) if isinstance(one, str) else one for one in map(row.get, columns))
+def _format_csv(rows: Sequence[Mapping[str, Any]]) -> str:
+    """Format rows without the columns that do not apply, such as `email` for a plain list of names.
+
+    The roster's own columns come last, and get a prefix only if their heading is taken.
+    """
+    columns = [name for name in rows[0] if name != "roster" and any(row[name] != "" for row in rows)]
+    if all(row.get("late_score") is None for row in rows):
+        columns = [name for name in columns if name != "late_score"]
+    own = list(rows[0].get("roster", ()))
+    header = columns + [f"roster_{name}" if name in rows[0] else name for name in own]
+    body = [[row[name] for name in columns] + [row["roster"].get(name) for name in own] for row in rows]
+    text = StringIO()
+    for cells in (header, *body):
+        csv.writer(text, lineterminator="\n").writerow(
+            escape_cell(one) if isinstance(one, str) else one for one in cells
+        )
     return text.getvalue()

@@ -1,5 +1,6 @@
 """`zarathustra project publish`: upload a project's public files, and pay its pool and budget into escrow."""
 
+import asyncio
 import sys
 from pathlib import Path
 from typing import Final
@@ -18,6 +19,7 @@ from zarathustra.core.formatting.amounts import format_cost
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
+from zarathustra.sdk.competitions.host.extending import describe_last_moment
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.published import find_website
@@ -26,6 +28,7 @@ from zarathustra.sdk.projects.quotes import quote_project
 from zarathustra.sdk.publishing.check_report import describe_competition
 from zarathustra.sdk.publishing.folders import (
     LocalProject,
+    declare_grading,
     declare_release,
     fit_to_network,
     load_project,
@@ -45,6 +48,10 @@ __all__ = ["check", "publish", "with_scoring_progress"]
 KEEP_IT: Final = (
     "Keep that file secret, and give a copy to a colleague: anybody who has it can release it. Another copy is in your "
     "configuration folder."
+)
+BACK_UP: Final = (
+    "Keep that file secret, and back it up together with the project's folder, your roster and your account's key. "
+    "Unless the test set is released, nobody can grade the entries without it."
 )
 
 
@@ -86,7 +93,7 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
         project = read(network, lambda reader: fit_to_network(reader, local))
     address = account.address
     payment = open_project_payment(network.deployment, address, project)
-    project = declare_release(project, network, leave=leave)
+    project = asyncio.run(declare_grading(declare_release(project, network, leave=leave), network, print_warning))
     quote = read(network, lambda reader: quote_project(reader, address, project.terms))
     steps = Steps(as_json=as_json)
     _show_offer(steps, project)
@@ -163,23 +170,35 @@ def _show_next_steps(
     *,
     is_left: bool,
 ) -> None:
+    host_grades = project.spec.metadata.host_grades
     if website := find_website(network):
         steps.add("page", f"{website}/projects/{project_id}", url=f"{website}/projects/{project_id}")
     if project.test_set:
         steps.add("test set", project.test_set_path, test_set=str(project.test_set_path))
-        steps.add("keep it safe", wrap(KEEP_IT, indent=INDENT))
+        steps.add("keep it safe", wrap(BACK_UP if host_grades else KEEP_IT, indent=INDENT))
+    if project.rules and network.relayers:
+        steps.add("entries close", asyncio.run(describe_last_moment(network, competition)))
     if get_ruleset(competition).has_owner_deadlines:
         details = competition.details
         steps.add("you can cancel", describe_cancel_period(competition), cancel_until=details.cancel_until)
-        release = f"automatic, after {format_date(competition.release_from)}"
-        row = ("release", release) if is_left else ("release by", format_date(details.release_until))
-        steps.add(*row, release_until=details.release_until)
+        label, release = "release by", format_date(details.release_until)
+        if is_left:
+            label, release = "release", f"automatic, after {format_date(competition.release_from)}"
+        elif host_grades:
+            label, release = "release", f"optional, for a final ranking on the website, by {release}"
+        steps.add(label, wrap(release, indent=INDENT), release_until=details.release_until)
     is_class = project.terms.is_class
+    invitations = "for join links" if is_class else "for join codes"
+    must_release = bool(project.test_set) and not (is_left or host_grades)
     commands = (
         (not is_class, "then run", f"watch {project_id} --until-open"),
-        (competition.slots, "for join links" if is_class else "for join codes", f"invite {project_id} --names FILE"),
-        (project.rules and network.relayers, "for a reminder", f"notify {project_id} EMAIL_OR_WEBHOOK"),
-        (project.test_set and not is_left, "after deadline", f"release-test-set {project_id} --wait"),
+        (competition.is_by_invitation, invitations, f"invite {project_id} --names FILE"),
+        (
+            project.rules and network.relayers and not host_grades,
+            "for a reminder",
+            f"notify {project_id} EMAIL_OR_WEBHOOK",
+        ),
+        (must_release, "after deadline", f"release-test-set {project_id} --wait"),
         (is_class, "for the grades", f"grades {project_id} --names FILE"),
     )
     for applies, label, command in commands:

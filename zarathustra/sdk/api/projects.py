@@ -37,7 +37,8 @@ from zarathustra.sdk.competitions.entrant.registration import (
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.competitions.host.extending import extend_deadline
-from zarathustra.sdk.competitions.host.grades import Grade, fetch_grades
+from zarathustra.sdk.competitions.host.grades import Grade
+from zarathustra.sdk.competitions.host.grading import GradingOptions, grade_class
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.competitions.host.invitations import Invitation, invite
 from zarathustra.sdk.competitions.late_scores import try_and_place
@@ -407,7 +408,12 @@ class ProjectHandle:
         return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set, wait=wait))
 
     def invite(
-        self, people: int | Iterable[str] | PathLike[str], *, website: str | None = None, replace: str | None = None
+        self,
+        people: int | Iterable[str] | PathLike[str],
+        *,
+        website: str | None = None,
+        replace: str | None = None,
+        key: str | None = None,
     ) -> list[Invitation]:
         """Return each person's join code, and in a class their join link. This is free.
 
@@ -417,17 +423,42 @@ class ProjectHandle:
             people: The path of a roster, a list of names, or a count, which numbers them from 1. No name is published.
             website: The website that the links lead to. By default, the network's own.
             replace: The name, e-mail address or ID of a person in a class whose link and entries to revoke.
+            key: The heading of the roster's column that identifies students. By default, the one that you last invited
+                with, or else the e-mail address, a student ID or the name.
 
         Raises:
-            Invalid: You do not own this project, it is not by invitation, or a person is listed twice.
+            Invalid: You do not own this project, it is not by invitation, or a key is missing or listed twice.
         """
         return self.network.act(
-            lambda client, _tickets: invite(client, self.project_id, people, website=website, replace=replace)
+            lambda client, _tickets: invite(client, self.project_id, people, website=website, replace=replace, key=key)
         )
 
-    def fetch_grades(self, people: int | Iterable[str] | PathLike[str]) -> list[Grade]:
-        """Return the grade sheet of the `people` that you gave to `invite`, including those without an entry."""
-        return self.network.act(lambda client, _tickets: fetch_grades(client, self.project_id, people))
+    def fetch_grades(
+        self,
+        people: int | Iterable[str] | PathLike[str],
+        *,
+        key: str | None = None,
+        late: Mapping[str, Any] | None = None,
+        save_entries: str | PathLike[str] | None = None,
+        test_set: str | PathLike[str] | None = None,
+        folder: str | PathLike[str] | None = None,
+    ) -> list[Grade]:
+        """Score a class's entries on this machine, and return the grade sheet, including people without an entry.
+
+        Classes from before release 0.7.0 and competitions with a prize get the relayers' scores instead.
+
+        Args:
+            people: The roster that you gave to `invite`, or a later export of it.
+            key: The roster's column that identifies students, as in `invite`.
+            late: Files, tables or models to score as `late_score`, by their students' names, e-mail addresses or IDs.
+            save_entries: A folder in which to save each entry that counts.
+            test_set: The hidden test set's file. By default, the copy that `publish` saved.
+            folder: The project's folder, in case the network no longer has its files.
+        """
+        given = {"save_entries": save_entries, "test_set": test_set, "folder": folder}
+        paths = {name: Path(one).expanduser() for name, one in given.items() if one is not None}
+        options = GradingOptions(key=key, late=late or {}, **paths)
+        return self.network.act(lambda client, _tickets: grade_class(client, self.project_id, people, options))
 
     def extend_deadline(self, deadline: Deadline) -> Competition:
         """Move the deadline of a competition without a prize later. Links and entries stay valid.

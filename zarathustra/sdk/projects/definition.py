@@ -58,6 +58,12 @@ class Artefacts(_SpecCache):
             object.__setattr__(self, "_spec", ProjectSpec(**{name: getattr(self, name) for name in get_args(SpecFile)}))
         return self._spec
 
+    def list_files(self) -> list[bytes]:
+        """List the files, each after the file that names it, which is how gateways learn of them."""
+        on_chain = self.architecture, self.parameters, self.evaluator, self.metadata
+        named = self.base, self.data, self.preprocessing, self.leaderboard
+        return [file for file in (*on_chain, *named, *self.attachments.values()) if file]
+
 
 class GuessedToken(Token):
     """An ERC-20 token whose symbol is taken from `terms.toml`, and whose decimals only the chain can tell.

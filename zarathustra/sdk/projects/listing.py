@@ -67,6 +67,9 @@ def describe_progress(project: Project, competition: Competition) -> str:
     """Describe a competition's phase in one line. A class has no claims and no winner, but a ranking."""
     if not project.params.max_reward and competition.phase is Phase.CHECKING:
         return "the test set is released, and is being checked"
+    is_class = competition.is_by_invitation and not project.params.max_reward
+    if is_class and competition.phase.is_over and not competition.is_released:
+        return "ended without a public ranking" if competition.details.has_entries else "ended without entries"
     if project.params.max_reward or not competition.is_released:
         return describe_phase(competition)
     if competition.phase is Phase.CLAIMS:

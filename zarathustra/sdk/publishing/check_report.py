@@ -4,6 +4,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
 from zarathustra.core.competition import Rules
+from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.formatting.rows import format_rows
@@ -144,6 +145,8 @@ def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[
         **describe_entry_rules(project.measure, margin=terms.min_gain, invited_entries=terms.invited_entries),
         "deadline": format_date(terms.deadline),
     }
+    if project.spec.metadata.host_grades:
+        rules["grading"] = HOST_GRADES_RULE
     if keeper := project.spec.metadata.released_by:
         rules["trust"] = describe_keeper(keeper)
     if terms.is_class:

@@ -19,12 +19,13 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_test_data
-from zarathustra.formats.metadata import set_released_by
+from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import build_public_split
-from zarathustra.relaying.responses import PROTOCOL
+from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.host.class_files import save_published_metadata
 from zarathustra.sdk.competitions.host.hosting import (
     is_competition,
     leave_test_set,
@@ -47,7 +48,7 @@ from zarathustra.sdk.evaluation.preflight import (
 )
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.fees import check_gas
 from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_leaderboard_labels, locate_test_set
@@ -70,6 +71,10 @@ LATER_TERMS: Final = ("deadline", "guaranteed", "invited_entries")  # the fields
 NO_RELEASE_KEY: Final = (
     "This project has no release key, so entrants cannot leave encrypted entries and must come back to claim. With "
     "prediction files, they can also test guessed labels against the test set's hash. Run `project init` again."
+)
+RELAYERS_GRADE: Final = (
+    "You cannot grade this class on your own machine, because {why}. It gets grades only if its test set is released "
+    "and checked in time."
 )
 # The loosest possible limits. Without a network, only terms that no network would accept are rejected.
 ANY_LIMITS: Final = MarketLimits(
@@ -145,6 +150,7 @@ async def publish_folder(
     project = await fit_to_network(client.reader, load_project(folder, test_set))
     payment = open_project_payment(client.reader.deployment, client.address, project)
     project = declare_release(project, client.reader.network, leave=leave)
+    project = await declare_grading(project, client.reader.network, log_notice)
     if not payment.is_begun and (missing := await validate_unpaid(client.reader, client.address, project)):
         log_notice(build_warning(f"The evaluator was not tried: {missing.long}"))
     for warning in project.warnings:
@@ -200,7 +206,32 @@ def declare_release(project: LocalProject, network: Network, *, leave: bool | No
         raise Invalid(Reason.BAD_ARGUMENT, "only a competition that a relayer serves can leave its test set there")
     if leave and project.terms.max_reward and not network.is_private:
         raise Invalid(Reason.BAD_ARGUMENT, "a relayer with the test set could take the prize, so release it yourself")
-    metadata = set_released_by(project.artefacts.metadata, network.relayers[0] if leave else "")
+    return _replace_metadata(project, set_released_by(project.artefacts.metadata, network.relayers[0] if leave else ""))
+
+
+async def declare_grading(project: LocalProject, network: Network, notify: Notify) -> LocalProject:
+    """Write into a class's rules that its host grades the entries, or warn if that is impossible.
+
+    A relayer that is down does not prevent the rule, because a short outage would otherwise cost it for good.
+    """
+    if not project.terms.is_class:
+        return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=False))
+    infos, errors = await ask_relayers(list_relayers(network), lambda relayer: relayer.fetch_info())
+    has_old_relayer = not all(get_relayer_release(one.protocol).hands_entries_to_host for one in infos)
+    obstacles = {
+        "the network has no relayer": not network.relayers,
+        "one of the network's relayers is older than 0.7.0": has_old_relayer,
+        "the project has no release key": project.spec.metadata.release_key is None,
+    }
+    if why := next((text for text, applies in obstacles.items() if applies), None):
+        notify(build_warning(RELAYERS_GRADE.format(why=why)))
+    else:
+        for url in errors:
+            notify(build_warning(f"{url} does not respond. It must run 0.7.0 or later to keep the entries for you."))
+    return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=why is None))
+
+
+def _replace_metadata(project: LocalProject, metadata: bytes) -> LocalProject:
     if metadata == project.artefacts.metadata:
         return project
     return replace(project, artefacts=replace(project.artefacts, metadata=metadata))
@@ -334,9 +365,10 @@ async def validate_unpaid(
     await validate_competition(reader, project.artefacts, project.terms)
     await validate_deposit(reader, project.terms)
     await validate_unused(reader, project.test_set)
-    url = project.spec.metadata.released_by
-    if url and (await list_relayers(reader.network, first=url)[0].fetch_info()).protocol < PROTOCOL:
-        raise Invalid(Reason.BAD_ARGUMENT, f"{url} is older than 0.6.0, and cannot keep a test set")
+    if url := project.spec.metadata.released_by:
+        info = await list_relayers(reader.network, first=url)[0].fetch_info()
+        if not get_relayer_release(info.protocol).releases_test_sets:
+            raise Invalid(Reason.BAD_ARGUMENT, f"{url} is older than 0.6.0, and cannot keep a test set")
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
         await score_baseline(project, await fetch_block_seconds(reader.rpc))
@@ -363,4 +395,11 @@ async def pay_for_project(client: Client, project: LocalProject, payment: Paymen
         save_test_set_copy(project.test_set)
     if project.leaderboard_labels:
         save_labels_copy(project.leaderboard_labels)
+    if project.spec.metadata.host_grades:
+        try:
+            save_published_metadata(project.folder, declare_counting(project.artefacts.metadata))
+        except Invalid:
+            log_notice(
+                build_warning(f"{project.folder} cannot be written, so `grades --folder` will not work with it.")
+            )
     return await publish_project(client, project.artefacts, project.terms, payment=payment, test_set=project.test_set)

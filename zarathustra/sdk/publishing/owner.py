@@ -20,7 +20,7 @@ from zarathustra.formats.architecture import ARCHITECTURE_3, ARCHITECTURE_4, OPE
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
-from zarathustra.formats.metadata import declare_counting, parse_metadata
+from zarathustra.formats.metadata import declare_counting, parse_metadata, set_host_grades
 from zarathustra.formats.metadata_changes import has_other_terms
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
@@ -222,7 +222,7 @@ async def _publish_competition(
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
     await validate_baseline_on_test_set(artefacts, test_set)
-    artefacts = await _declare_counting(client, artefacts, terms, payment)
+    artefacts = await _settle_rules(client, artefacts, terms, payment)
     async with _storing_project(client, artefacts, payment, test_set_bytes=len(test_set)):
         project_id = await _create_project(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
         guaranteed = terms.guaranteed if rules else None
@@ -232,14 +232,20 @@ async def _publish_competition(
     return project_id
 
 
-async def _declare_counting(client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None) -> Artefacts:
-    """Add the rule for entries to a folder that lacks it, unless an earlier release has paid for the project."""
-    declared = replace(artefacts, metadata=declare_counting(artefacts.metadata))
-    if declared.metadata == artefacts.metadata or not await _is_paid(client, payment):
-        return declared
-    project_id = await _create_project(client, declared, terms, payment, gate=get_newest_holdout(client.reader))
-    published = (await client.reader.market.fetch_project(project_id)).params.metadata_cid
-    return artefacts if published == compute_cid(artefacts.metadata) else declared
+async def _settle_rules(client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None) -> Artefacts:
+    """Add the rule for entries to a folder that lacks it.
+
+    If an interrupted command has paid for the project, its rules apply. It may have run under an earlier release, or
+    with other relayers.
+    """
+    metadata = declare_counting(artefacts.metadata)
+    if await _is_paid(client, payment):
+        project_id = await _create_project(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
+        published = (await client.reader.market.fetch_project(project_id)).params.metadata_cid
+        earlier = [set_host_grades(artefacts.metadata, host_grades=flag) for flag in (False, True)]
+        candidates = {compute_cid(one): one for one in (*earlier, *map(declare_counting, earlier))}
+        metadata = candidates.get(published, metadata)
+    return replace(artefacts, metadata=metadata)
 
 
 @asynccontextmanager
@@ -247,20 +253,13 @@ async def _storing_project(
     client: Client, artefacts: Artefacts, payment: Payment | None, *, test_set_bytes: int = 0
 ) -> AsyncIterator[None]:
     """Store a project's files around its payment. A project that is paid for is first set up, whoever has room."""
-    files = _list_files(artefacts)
+    files = artefacts.list_files()
     if await _is_paid(client, payment):
         yield
         await store_named_files(client, files)
     else:
         async with storing_files(client, files, is_competition=test_set_bytes > 0, later_bytes=test_set_bytes):
             yield
-
-
-def _list_files(artefacts: Artefacts) -> list[bytes]:
-    """List a project's public files, each after the file that names it, which is how gateways learn of them."""
-    on_chain = artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata
-    named = artefacts.base, artefacts.data, artefacts.preprocessing, artefacts.leaderboard
-    return [file for file in (*on_chain, *named, *artefacts.attachments.values()) if file]
 
 
 async def _create_project(

@@ -54,7 +54,7 @@ async def plan_late_payments(
     project, view = await reader.market.fetch_project(project_id), AccountView(reader.rpc, account)
     architecture = (await fetch_spec(reader, project_id, "architecture", project=project)).architecture
     request = build_request(
-        project.owner, project.params, architecture, entrants=budget.entrants, is_invited=competition.slots > 0
+        project.owner, project.params, architecture, entrants=budget.entrants, is_invited=competition.is_by_invitation
     )
     journals = await _open_journals(reader, account, project_id)
     paid = {url for url, journal in journals.items() if await _is_mined(view, journal)}

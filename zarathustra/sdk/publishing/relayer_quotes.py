@@ -13,7 +13,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS, DEFAULT_MODEL_BYTES, QuoteRequest
-from zarathustra.relaying.responses import ENCRYPTING_PROTOCOL
+from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Terms
@@ -152,7 +152,7 @@ async def fetch_quotes(
 
 async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id: ProjectId | None) -> RelayerQuote:
     try:
-        if (await relayer.fetch_info()).protocol < ENCRYPTING_PROTOCOL:
+        if not get_relayer_release((await relayer.fetch_info()).protocol).gives_quotes:
             return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted entry")
         quote = await relayer.fetch_quote(request)
         smallest = await relayer.fetch_quote(replace(request, entrants=1))

@@ -1,12 +1,25 @@
-"""Tests of rosters in the layouts of school systems, and of the text that goes into links and spreadsheets."""
+"""Tests of rosters in the layouts of school systems, of their keys, and of the text that goes into spreadsheets."""
 
+from io import BytesIO
+
+import openpyxl
 import pytest
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import escape_cell
-from zarathustra.sdk.competitions.host.rosters import Person, find_person, list_people, parse_roster
+from zarathustra.sdk.competitions.host.roster_keys import ROW_NUMBERS, assign_earlier_keys, assign_keys
+from zarathustra.sdk.competitions.host.roster_records import load_record
+from zarathustra.sdk.competitions.host.rosters import Person, find_person, load_roster, parse_roster
 
 ZOE = Person("Zoë Lee", "007", "zoe@example.org")
+
+
+def read(text, encoding="utf-8", **options):
+    return assign_keys(load_roster(parse_roster(text.encode(encoding))), **options)
+
+
+def list_keys(keyed):
+    return [one.key for one in keyed.people]
 
 
 @pytest.mark.parametrize(
@@ -25,32 +38,110 @@ ZOE = Person("Zoë Lee", "007", "zoe@example.org")
         ("Name\nLee, Zoë\nLee, Al\n", "utf-8", [Person("Lee, Zoë"), Person("Lee, Al")]),
         ("Lee, Zoë\n\nStudent\n", "utf-8", [Person("Lee, Zoë"), Person("Student")]),
         ("Al,Student\nBo,Student\n", "utf-8", [Person("Al,Student"), Person("Bo,Student")]),
+        ("Kurssi\nOpiskelija;Sähköposti\nZoë Lee;zoe@example.org\n", "cp1252", [Person(ZOE.name, "", ZOE.email)]),
+        ("Zoë Lee,zoe@example.org\n", "utf-8", [Person(ZOE.name, "", ZOE.email)]),
+        ("University e-mail\nzoe@example.org\n", "utf-8", [Person(ZOE.email, "", ZOE.email)]),
     ],
 )
 def test_export_gives_one_person_for_each_student(text, encoding, expected):
-    assert list_people(parse_roster(text.encode(encoding))) == expected
+    assert read(text, encoding).people == expected
 
 
 @pytest.mark.parametrize(
-    ("raw", "why"),
+    ("text", "named", "keys", "earlier"),
     [
-        (b"", "1 to"),
-        (b"Name,Email\n", "1 to"),
-        (b"Name,Group\nAl,1\nal,2\n", "listed 2 times"),
-        (b'Name,ID\n"Al,1\nBo,2\n', "unclosed quote"),
-        (b"PK\x03\x04", "as CSV"),
+        ("ID,Name,University email\n1,Al,a@x.org\n2,Bo,b@x.org", "'University email'", "a@x.org b@x.org", "1 2"),
+        ("ID,Name\n1,Al\n2,Bo", "their names", "Al Bo", "1 2"),
+        ("ID,Name\nS101,Al\nS102,Bo", "their names", "Al Bo", "S101 S102"),
+        ("Student ID,Name\n1,Al\n2,Bo", "their names", "Al Bo", "1 2"),
+        ("Student ID,Name\n0401,Al\n0402,Bo", "'Student ID'", "401 402", "0401 0402"),
+        ("identifier,github_id,name\na@x.org,1,Al\nb@x.org,,", "'identifier'", "a@x.org b@x.org", "Al b@x.org"),
+        ("identifier,github_id,name\nal,1,Al\nbo,,", "'identifier'", "al bo", "Al bo"),
+        ("Name,Parent,Email\nAl,p@x.org,a@x.org", "'Email'", "a@x.org", "a@x.org"),
+        ("Nimi;Posti\nAl;a@x.org", "'Posti'", "a@x.org", "Al;a@x.org"),
+        ("学号,姓名\n2021007,李明", "'学号'", "2021007", "2021007,李明"),
     ],
 )
-def test_roster_that_would_lose_a_student_is_refused(raw, why):
+def test_new_class_names_one_stable_column_and_earlier_classes_keep_their_keys(text, named, keys, earlier):
+    keyed = read(text)
+    assert (list_keys(keyed), named in keyed.rule) == (keys.split(), True)
+    assert list_keys(assign_earlier_keys(parse_roster(text.encode()))) == earlier.split()
+
+
+def test_earlier_class_still_takes_each_row_from_another_column_and_warns_of_row_numbers():
+    keyed = assign_earlier_keys(parse_roster(b"Name,ID,Email\nAl,7,a@x.org\nBo,8,\nCy,,\nDi,9,none"))
+    assert list_keys(keyed) == ["a@x.org", "8", "Cy", "none"]
+    assert assign_earlier_keys(parse_roster(b"ID,Name\n1,Al\n2,Bo")).warnings == [ROW_NUMBERS]
+
+
+@pytest.mark.parametrize("labels", ["Date,,,1 May\nPoints,,,9", ",,Datum,1.5.\n,,Punkte,9", "Fecha,,,1\nPuntos,,,9"])
+def test_every_row_that_is_left_out_is_named(labels):
+    keyed = read(f"Course 7\nLast Name,First Name,Email Address,Quiz\n{labels}\nDate,Al,a@x.org,\nDate,Al,a@x.org,")
+    assert list_keys(keyed) == ["a@x.org"]
+    assert [text.split()[1] for text in keyed.warnings] == ["1", "3", "4", "6"]
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ("", "1 to"),
+        ("Name,Email\n", "1 to"),
+        ("Name,Group\nAl,1\nal,2\n", "listed 2 times"),
+        ("Name,ID\nAl,1\nAl,2\n", "listed 2 times.*--key.*'ID'"),
+        ("Name,Email\nAl,a@x.org\nBo,A@x.org\n", "listed 2 times"),
+        ('Name,ID\n"Al,1\nBo,2\n', "unclosed quote"),
+        ('Name,ID,Notes\nAl,1,"late\nBo,2,\n', "unclosed quote"),
+        ("PK\x03\x04", "as CSV"),
+        ("Name,Student ID,Email\nAl,71,a@x.org\nBo,93,n/a\n", r"line 3 .*Bo.*'Email'.*--key.*'Student ID'"),
+        ("Name,Email\nAl Lee,\nBo Li,b@x.org\n", "line 2 .*Al Lee"),
+        ("Name,Email\nAl,\nBo,b@x.org\n", "line 2 .*Al"),
+        ("Name,Home,School\nAl,a@x.org,b@x.org\n", "'Home' and 'School'"),
+        ("Sıra;Öğrenci;Numara\n1;Al;7112\n2;Bo;9310\n", "no known heading.*--key.*'Numara'"),
+    ],
+)
+def test_roster_that_would_lose_or_confuse_a_student_is_refused(text, why):
     with pytest.raises(Invalid, match=why):
-        list_people(parse_roster(raw))
+        read(text)
 
 
-def test_namesakes_are_told_apart_by_their_ids():
-    people = list_people(parse_roster(b"Name,ID\nAl,1\nAl,2\n"))
-    assert find_person(people, "2") == Person("Al", "2")
+def test_teacher_names_the_column_that_tells_namesakes_apart():
+    keyed = read("Name,ID\nAl,1\nAl,2\n", column="id")
+    assert (find_person(keyed.people, "2"), keyed.warnings) == (Person("Al", "2"), [ROW_NUMBERS])
     with pytest.raises(Invalid, match="matches 2 people"):
-        find_person(people, "al")
+        find_person(keyed.people, "al")
+    with pytest.raises(Invalid, match="no column 'Login'"):
+        read("Name,ID\nAl,1\n", column="Login")
+
+
+def test_workbook_gives_the_keys_of_its_csv_export():
+    book, file = openpyxl.Workbook(), BytesIO()
+    for row in ([], ["Name", "Student ID"], ["Lee, Zoë", 4711]):
+        book.active.append(row)
+    book.create_sheet("Section B").append(["Al"])
+    book.save(file)
+    keyed = assign_keys(parse_roster(file.getvalue()))
+    assert list_keys(keyed) == list_keys(read('Name,Student ID\n"Lee, Zoë",004711')) == ["4711"]
+    assert "'Section B' is left out" in keyed.warnings[0]
+
+
+def test_later_export_is_checked_against_the_one_that_was_invited(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    load_record(1, 3, b"seal").save(read("Name,Student ID\nBo Li,401\nCy Ng,402").people)
+    record = load_record(1, 3, b"seal")
+
+    def check(text):
+        return " ".join(record.check(read(text, last_keys=record.last_keys).people))
+
+    wider = 'Student,Number,Email\n"Ng, Cy",402,c@x.org\nAl Wu,977,a@x.org'
+    assert (list_keys(read(wider, last_keys=record.last_keys)), check(wider)) == (["402", "977"], "")
+    assert "was Bo Li when you invited, and is now Bo Wu" in check("Name,Student ID\nBo Wu,401")
+    assert "was invited as '401', and is now listed as '555'" in check("Name,Student ID\nBo Li,555")
+    with pytest.raises(Invalid, match="'401' was Bo Li when you invited, and is now Al Wu"):
+        check("Name,Student ID\nAl Wu,401\nBo Li,402\nCy Ng,403")
+    assert not load_record(1, 4, b"seal").names
+    record.path.write_text("{")
+    with pytest.raises(Invalid, match="unreadable"):
+        load_record(1, 3, b"seal")
 
 
 def test_formulas_are_escaped_and_other_text_is_not():

@@ -9,10 +9,12 @@ from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.leaderboards import require_competition
 from zarathustra.sdk.competitions.network_rules import estimate_time_of
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.relayers import fetch_deadline_margin
 
 
 async def extend_deadline(client: Client, project_id: ProjectId, deadline: int) -> Competition:
-    """Move the deadline later, and the release with it. Repeating this sends nothing. Raises Invalid if it is fixed."""
+    """Move the deadline later, and the release with it. Repeating this sends nothing. Raises Invalid if too late."""
     competition = await require_competition(client.reader, project_id)
     if deadline == competition.deadline:
         return competition
@@ -21,13 +23,18 @@ async def extend_deadline(client: Client, project_id: ProjectId, deadline: int) 
     return await client.reader.holdout.fetch_competition(project_id)
 
 
+async def describe_last_moment(network: Network, competition: Competition) -> str:
+    """Return when relayers stop taking entries, which is early enough to put the last one on chain."""
+    return f"{format_date(competition.deadline - await fetch_deadline_margin(network))}, as the website shows"
+
+
 async def _validate(reader: Reader, project_id: ProjectId, competition: Competition, deadline: int) -> None:
     project = await reader.market.fetch_stored_project(project_id)
     if project.max_reward:
         raise Invalid(Reason.BAD_TERMS, "the deadline of a competition with a prize cannot change")
     if not reader.deployment.get_release(project_id).extends_deadlines:
         raise Invalid(
-            Reason.EARLIER_CONTRACTS, "this competition's contracts are older than 0.6.0 and fix its deadline"
+            Reason.EARLIER_CONTRACTS, "this competition's contracts are older than 0.6.0 and cannot move a deadline"
         )
     if competition.phase.is_over:
         raise Invalid(Reason.WRONG_PHASE, "the competition has ended: publish a new one, and invite the same roster")

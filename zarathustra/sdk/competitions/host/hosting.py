@@ -159,7 +159,7 @@ async def release_test_set(
     Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and Retry(DROP_BOX_FAILED) if the upload fails.
     """
     competition = await client.reader.holdout.fetch_competition(project_id)
-    test_set = _require_committed_test_set(competition, test_set)
+    test_set = require_committed_test_set(competition, test_set)
     release = Release(client, project_id, test_set, await find_competition_uploads(client.reader, project_id))
     waited_until = 0
     while wait and not competition.phase.is_over and competition.release_from > waited_until:  # it can be extended
@@ -176,7 +176,7 @@ async def leave_test_set(reader: Reader, host: Address, project_id: ProjectId, t
 
     Raises Invalid if the rules name none or the relayer refuses, and Retry if it is down.
     """
-    test_set = _require_committed_test_set(await reader.holdout.fetch_competition(project_id), test_set)
+    test_set = require_committed_test_set(await reader.holdout.fetch_competition(project_id), test_set)
     project = await reader.market.fetch_project(project_id)
     if project.owner != host:  # anybody can publish a competition with the same seal and an earlier deadline
         raise Invalid(Reason.BAD_KEY, f"only the host of project {project_id} can leave its test set with a relayer")
@@ -188,7 +188,7 @@ async def leave_test_set(reader: Reader, host: Address, project_id: ProjectId, t
     return url
 
 
-def _require_committed_test_set(competition: Competition, test_set: bytes | None) -> bytes:
+def require_committed_test_set(competition: Competition, test_set: bytes | None) -> bytes:
     if not competition.deadline:
         raise Invalid(Reason.WRONG_PHASE, "this project has no hidden test set")
     if test_set is None:

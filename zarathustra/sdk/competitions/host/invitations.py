@@ -1,5 +1,6 @@
 """Issues and replaces the join codes of a competition by invitation, and finds the accounts that have used them."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import count
 
@@ -13,13 +14,16 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Digest, ProjectId
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.relaying.client import RelayerClient, Sign
-from zarathustra.sdk.competitions.host.rosters import People, Person, find_person, list_people
+from zarathustra.sdk.competitions.host.roster_keys import assign_earlier_keys, assign_keys
+from zarathustra.sdk.competitions.host.roster_records import RosterRecord, load_record
+from zarathustra.sdk.competitions.host.rosters import People, Person, Roster, find_person, load_roster
 from zarathustra.sdk.competitions.revocations import fetch_revoked_codes
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.published import find_website, parse_secure_url
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers, try_relayers
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
+from zarathustra.sdk.projects.listing import fetch_published_metadata
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.join_codes import JoinCode
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -53,26 +57,31 @@ async def invite(
     *,
     website: str | None = None,
     replace: str | None = None,
+    key: str | None = None,
     notify: Notify = log_notice,
 ) -> list[Invitation]:
     """Return each person's current invitation, after revoking that of the person `replace`. This sends no transaction.
 
+    `key` is the heading of the roster's column that identifies students.
+
     Raises Invalid unless the account owns this competition by invitation, and Retry if a class's relayers are down.
     """
-    listed, network = list_people(people), client.reader.network
+    roster, network = load_roster(people), client.reader.network
     site = find_website(network) if website is None else _parse_website(website, network)
-    issuer = await _open_issuer(client, project_id, notify)
+    issuer = await open_issuer(client, project_id, notify)
     if website and not issuer.is_class:
         raise Invalid(Reason.BAD_ARGUMENT, "a competition with a prize has no join links, as you would know every key")
-    await issuer.load_revocations()
+    listed = issuer.identify(roster, key)
     if replace is not None:
         await issuer.replace(find_person(listed, replace))
     invitations = []
     for one in listed:
         code = await issuer.fetch_current(one)
         account = await client.reader.holdout.fetch_code_account(project_id, code.address)
-        address, link = format_address(account) if account else None, code.to_link(site) if site else ""
-        invitations.append(Invitation(one.name, code.encode(), address, link * issuer.is_class, one.id, one.email))
+        address = format_address(account) if account else None
+        link = code.to_link(site, one.name if issuer.host_grades else "") if site and issuer.is_class else ""
+        invitations.append(Invitation(one.name, code.encode(), address, link, one.id, one.email))
+    issuer.remember(listed)
     await issuer.share_revocations()
     return invitations
 
@@ -83,16 +92,46 @@ def _parse_website(text: str, network: Network) -> str:
 
 
 @dataclass
-class _Issuer:
+class Issuer:
     """Derives a competition's join codes. A person has a sequence of them, and the first that is not revoked counts."""
 
     reader: Reader
     project_id: ProjectId
     sign: Sign
     is_class: bool
+    host_grades: bool
+    record: RosterRecord
     notify: Notify
     revoked: set[Address] = field(default_factory=set)
     known: dict[str, set[Address]] = field(default_factory=dict)  # the revoked codes at each relayer
+
+    def identify(self, roster: Roster, column: str | None) -> Sequence[Person]:
+        """Give each person a key, and tell the host how. Raises Invalid if a link or a grade could go astray."""
+        if self.host_grades:
+            keyed = assign_keys(roster, column=column, last_keys=self.record.last_keys)
+        elif column is None:
+            keyed = assign_earlier_keys(roster)
+        else:
+            why = "only a class that its host grades has a key column, and this competition's codes must not change"
+            raise Invalid(Reason.BAD_ARGUMENT, f"{why}: leave out --key")
+        if keyed.rule:
+            self.notify(Notice("roster", keyed.rule))
+        for text in (*keyed.warnings, *self.record.check(keyed.people)):
+            self.notify(build_warning(text))
+        return keyed.people
+
+    def remember(self, people: Sequence[Person]) -> None:
+        try:
+            self.record.save(people)
+        except OSError as error:
+            why = f"{self.record.path} cannot be written ({error.strerror})"
+            self.notify(build_warning(f"{why}, so a later roster cannot be checked against this one."))
+
+    def derive(self, person: Person, number: int = 0) -> JoinCode:
+        """Return the code that a person has after `number` replacements."""
+        deployment = self.reader.deployment
+        domain = Domain(deployment.chain_id, require_holdout(deployment, self.project_id).address)
+        return derive_join_code(domain, self.project_id, person.key, self.sign, number=number)
 
     async def load_revocations(self) -> None:
         self.known, errors = await fetch_revoked_codes(self.reader, self.project_id)
@@ -107,13 +146,11 @@ class _Issuer:
 
     async def fetch_current(self, person: Person) -> JoinCode:
         """Return a person's code. If its successor is in use, it was revoked, even if relayers have forgotten that."""
-        deployment, project_id = self.reader.deployment, self.project_id
-        domain = Domain(deployment.chain_id, require_holdout(deployment, project_id).address)
-        codes = (derive_join_code(domain, project_id, person.key, self.sign, number=one) for one in count())
+        codes = (self.derive(person, number) for number in count())
         code = next(codes)
         for successor in codes if self.is_class else ():
             is_revoked = code.address in self.revoked
-            if not (is_revoked or await self.reader.holdout.fetch_code_account(project_id, successor.address)):
+            if not (is_revoked or await self.reader.holdout.fetch_code_account(self.project_id, successor.address)):
                 break
             self.revoked.add(code.address)
             code = successor
@@ -134,6 +171,12 @@ class _Issuer:
             build_warning(f"{person.name} has a new link, and must submit again: earlier entries do not count.")
         )
 
+    async def restore_revocations(self, people: Sequence[Person]) -> None:
+        """Tell relayers of the revocations that they have lost, so that their rankings leave those accounts out."""
+        for person in people:
+            await self.fetch_current(person)
+        await self.share_revocations()
+
     async def share_revocations(self) -> None:
         async def send_missing(relayer: RelayerClient) -> None:
             for code in self.revoked - self.known[relayer.url]:
@@ -147,20 +190,28 @@ class _Issuer:
         return [one for one in list_relayers(self.reader.network) if one.url in self.known]
 
 
-async def _open_issuer(client: Client, project_id: ProjectId, notify: Notify) -> _Issuer:
-    project = await client.reader.market.fetch_stored_project(project_id)
-    if not (await client.reader.holdout.fetch_competition(project_id)).slots:
+async def open_issuer(client: Client, project_id: ProjectId, notify: Notify) -> Issuer:
+    """Return the issuer of a competition's codes, with its revocations loaded. Raises like `invite`."""
+    reader = client.reader
+    project = await reader.market.fetch_project(project_id)
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.is_by_invitation:
         raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is not by invitation; see `project init --invited`")
     if project.owner != client.address:
         owner = format_address(project.owner)
         raise Invalid(Reason.BAD_KEY, f"only the host, {owner}, has the join codes of project {project_id}")
     if client.sign is None:
         raise Invalid(Reason.BAD_SETTING, "join codes are signed messages, and this signer signs only transactions")
-    return _Issuer(client.reader, project_id, client.sign, not project.max_reward, notify)
+    is_class = not project.params.max_reward
+    host_grades = is_class and (await fetch_published_metadata(reader, project)).host_grades
+    record = load_record(reader.deployment.chain_id, project_id, competition.seal)
+    issuer = Issuer(reader, project_id, client.sign, is_class, host_grades, record, notify)
+    await issuer.load_revocations()
+    return issuer
 
 
 def derive_join_code(domain: Domain, project_id: ProjectId, name: str, sign: Sign, *, number: int = 0) -> JoinCode:
-    """Derive a person's code from a deterministic signature that is never published, so the host stores nothing.
+    """Derive a person's code from a deterministic signature that is never published, so the host stores no code.
 
     `number` counts the person's earlier, revoked codes.
     """

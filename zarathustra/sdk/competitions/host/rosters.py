@@ -1,131 +1,147 @@
 """Reads a roster: a list of names, or a table as a school's system exports it. It never leaves the host's machine."""
 
-import csv
-from collections import Counter
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from io import StringIO
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from os import PathLike
 from pathlib import Path
 from typing import Final
 
-from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
+from zarathustra.sdk.competitions.host.earlier_keys import find_earlier_keys
+from zarathustra.sdk.competitions.host.roster_tables import (
+    EMAIL,
+    HEADINGS,
+    RosterTable,
+    decode_roster,
+    find_table,
+    list_lines,
+)
 
 MAX_INVITATIONS: Final = 10_000  # per call; each takes requests to the node
 MAX_ROSTER_BYTES: Final = 2**23
-MAX_TITLE_LINES: Final = 10  # above the header
-WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-# Each field's headings without case and punctuation. Join codes depend on the chosen column, so keep their order.
-HEADINGS: Final = {
-    "email": "email emailaddress studentemail emailadresse mail courriel adressedecourriel correo direccióndecorreo",
-    "id": "studentid studentnumber sisuserid orgdefinedid idnumber matrikelnummer username sisloginid userid id",
-    "name": "fullname studentname student displayname name",
-    "first": "firstname givenname forename vorname prénom nombre",
-    "last": "lastname surname familyname nachname nom nomdefamille apellidos apellido",
-}
-PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")  # rows that Canvas adds
+SUFFIXES: Final = (".csv", ".tsv", ".txt", ".xlsx", ".xls", ".ods")
+CANVAS_PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")
+ROW_LABELS: Final = ("Date", "Points", "Class average")  # of Google Classroom
 
 
 @dataclass(frozen=True)
 class Person:
-    """One row of a roster."""
+    """One row of a roster. `key` is the text from which the join code is derived, once `roster_keys` has chosen it."""
 
     name: str
     id: str = ""
     email: str = ""
-
-    @property
-    def key(self) -> str:
-        """The text from which the join code is derived. It depends on no other row, so the roster can change."""
-        return self.email or self.id or self.name
+    key: str = field(default="", compare=False)
+    line: int = field(default=0, compare=False)
+    cells: Mapping[str, str] = field(default_factory=dict, compare=False)
 
 
-People = int | PathLike[str] | Iterable[str | Person]
+@dataclass(frozen=True)
+class Roster:
+    """The people of a roster, and what else its file had.
+
+    Attributes:
+        table: The people's rows, or None for a plain list.
+        earlier_keys: The keys of release 0.6.0, by line number.
+        left_out: A sentence for each part of the file that is not a person.
+    """
+
+    people: Sequence[Person]
+    table: RosterTable | None = None
+    earlier_keys: Mapping[int, str] = field(default_factory=dict)
+    left_out: Sequence[str] = ()
+
+
+People = int | PathLike[str] | Iterable[str | Person] | Roster
+
+
+def load_roster(people: People) -> Roster:
+    """Return the roster in a file, the one with these names, or one that is numbered from 1 to `people`.
+
+    Raises Invalid if the file is unreadable, or if it has no people or too many.
+    """
+    if isinstance(people, Roster):
+        roster = people
+    elif isinstance(people, PathLike) or (isinstance(people, str) and people.lower().endswith(SUFFIXES)):
+        roster = parse_roster(read_file(Path(people), max_bytes=MAX_ROSTER_BYTES))
+    elif isinstance(people, int):
+        roster = Roster([Person(str(number)) for number in range(1, min(people, MAX_INVITATIONS + 1) + 1)])
+    else:
+        given: Iterable[str | Person] = [people] if isinstance(people, str) else people
+        listed = [one if isinstance(one, Person) else Person(clean_text(str(one))) for one in given]
+        roster = Roster([one for one in listed if one.name])
+    if not 1 <= len(roster.people) <= MAX_INVITATIONS:
+        raise Invalid(Reason.BAD_ARGUMENT, f"a roster has 1 to {MAX_INVITATIONS:,} people")
+    return roster
 
 
 def list_people(people: People) -> list[Person]:
-    """Return the people in a roster file, those with these names, or those numbered from 1 to `people`.
-
-    Raises Invalid if the file is unreadable, or if two people would share a join code.
-    """
-    if isinstance(people, PathLike) or (isinstance(people, str) and people.lower().endswith((".csv", ".tsv", ".txt"))):
-        people = parse_roster(read_file(Path(people), max_bytes=MAX_ROSTER_BYTES))
-    if isinstance(people, int):
-        people = [str(number) for number in range(1, min(people, MAX_INVITATIONS + 1) + 1)]
-    given: Iterable[str | Person] = [people] if isinstance(people, str) else people
-    listed = [one if isinstance(one, Person) else Person(clean_text(str(one))) for one in given]
-    listed = [one for one in listed if one.name]
-    if not 1 <= len(listed) <= MAX_INVITATIONS:
-        raise Invalid(Reason.BAD_ARGUMENT, f"a roster has 1 to {MAX_INVITATIONS:,} people")
-    key, count = Counter(fold_text(one.key) for one in listed).most_common(1)[0]
-    if count > 1:
-        raise Invalid(Reason.BAD_ARGUMENT, f"{key!r} is listed {count} times: give each person their own e-mail or ID")
-    return listed
+    """Return the people of `load_roster`. Their keys are not chosen yet, so a student of two sections appears twice."""
+    return list(load_roster(people).people)
 
 
 def find_person(people: Iterable[Person], text: str) -> Person:
-    """Return the one person with this name, ID or e-mail address. Raises Invalid(BAD_ARGUMENT)."""
+    """Return the one person with this name, ID, e-mail address or key. Raises Invalid(BAD_ARGUMENT)."""
     wanted = fold_text(clean_text(text))
-    found = [one for one in people if wanted and wanted in map(fold_text, (one.name, one.id, one.email))]
+    found = [one for one in people if wanted and wanted in map(fold_text, (one.name, one.id, one.email, one.key))]
     if len(found) != 1:
         raise Invalid(Reason.BAD_ARGUMENT, f"{text!r} matches {len(found)} people on the roster: try an e-mail or ID")
     return found[0]
 
 
-def parse_roster(raw: bytes) -> list[Person]:
-    """Parse a table with a known heading, or else one name per line. Raises Invalid(UNREADABLE)."""
-    text = _decode(raw)
-    try:
-        tables = [list(csv.reader(StringIO(text, newline=""), delimiter=one, skipinitialspace=True)) for one in ",;\t"]
-    except csv.Error as error:
-        raise Invalid(Reason.UNREADABLE, f"the roster is not a CSV file: {error}") from error
-    candidates = [rows[start:] for rows in tables for start in range(min(len(rows), MAX_TITLE_LINES))]
-    table: list[list[str]] = max(candidates, key=lambda rows: _count_headings(rows[0]), default=[[]])
-    # A single word such as "Student" is somebody's name or role if it is below the first line, or repeated.
-    needed = 1 if table in tables and not any(map(_count_headings, table[1:2])) else 2
-    if _count_headings(table[0]) < needed:
-        return [Person(clean_text(line)) for line in text.splitlines()]
-    header = [_normalize(one) for one in table[0]]
-    if len(header) == 1:  # then a comma is part of a name
-        table = [[", ".join(row)] for row in table]
-    people = [_parse_row(dict(zip(header, row, strict=False))) for row in table[1:]]
-    people = [one for one in people if one.name not in PLACEHOLDERS]
-    # A student of two sections is listed twice. Without an e-mail address or ID, those could be two people.
-    return list({one if one.email or one.id else index: one for index, one in enumerate(people)}.values())
+def parse_roster(raw: bytes) -> Roster:
+    """Parse a table, or else one name per line. Raises Invalid if the file is unreadable."""
+    text, other_sheets = decode_roster(raw)
+    left_out = [f"The sheet {name!r} is left out, because only the first is read." for name in other_sheets]
+    table, lines = find_table(text), list_lines(text)
+    if table is None:
+        return Roster([Person(name, line=line) for line, name in lines.items()], left_out=left_out)
+    people = _list_students(table)
+    rows = {one.line: table.rows[one.line] for one in people}
+    skipped = sorted({*table.title_lines, *table.rows} - rows.keys())
+    left_out += [f"Line {line} is left out, because it names no student: {lines[line][:60]}" for line in skipped]
+    return Roster(people, replace(table, rows=rows), find_earlier_keys(text), left_out)
 
 
-def _decode(raw: bytes) -> str:
-    if raw.startswith(WORKBOOKS):
-        raise Invalid(Reason.UNREADABLE, "the roster is a workbook: save or export it as CSV")
-    try:
-        return decode_text(raw)
-    except ValueError:
-        try:
-            return raw.decode("cp1252")  # Excel's plain CSV in western Europe and the Americas
-        except ValueError as error:
-            raise Invalid(Reason.UNREADABLE, "the roster has an unknown encoding: save it as CSV in UTF-8") from error
+def _list_students(table: RosterTable) -> list[Person]:
+    """Return a person for each row, except for the dates, points and test accounts that grade books add."""
+    columns = {name: table.find_columns(name) for name in HEADINGS} | {"email": table.find_email_columns()}
+    if not (columns["name"] or columns["first"] or columns["last"]):
+        columns["name"] = _guess_name_column(table)
+    students: list[Person] = []
+    for line, cells in table.rows.items():
+        person = _parse_row(line, cells, columns)
+        lacks_identifier = bool(columns["email"] or columns["id"]) and not (person.email or person.id)
+        # A label in any language stands above the first student, and fills at most one of two name columns.
+        lacks_name = not person.name or (bool(columns["first"] and columns["last"]) and person.name in cells.values())
+        is_label = lacks_identifier and (person.name in ROW_LABELS or (lacks_name and not students))
+        if not is_label and person.name not in CANVAS_PLACEHOLDERS:
+            students.append(person)
+    return students
 
 
-def _normalize(heading: str) -> str:
-    return "".join(filter(str.isalnum, fold_text(heading)))
+def _guess_name_column(table: RosterTable) -> list[str]:
+    """Return the only column of distinct words, if there is one. A guessed name is only shown, and is never a key."""
+
+    def has_names(heading: str) -> bool:
+        values = table.list_values(heading)
+        is_text = not any(character.isdigit() or character == "@" for character in "".join(values))
+        return is_text and 2 * len(set(values)) > len(table.rows)
+
+    found = list(filter(has_names, table.headings))
+    return found if len(found) == 1 else []
 
 
-def _count_headings(row: Iterable[str]) -> int:
-    return len(set(map(_normalize, row)).intersection(" ".join(HEADINGS.values()).split()))
-
-
-def _parse_row(row: Mapping[str, str]) -> Person:
-    def get(field: str) -> str:
-        cells = [row.get(heading, "").strip() for heading in HEADINGS[field].split()]
-        if any("\n" in cell for cell in cells):
-            raise Invalid(Reason.UNREADABLE, "a name in the roster spans several lines: look for an unclosed quote")
-        return clean_text(next(filter(None, cells), ""))
+def _parse_row(line: int, cells: Mapping[str, str], columns: Mapping[str, Sequence[str]]) -> Person:
+    def get(name: str) -> str:
+        return clean_text(next(filter(None, map(cells.get, columns[name])), ""))
 
     first, last = get("first"), get("last") or get("name")  # beside a first name, "Name" can be the surname
-    name = get("name") if {*first.split()} < {*get("name").split()} else ""
-    return Person(name or f"{first} {last}".strip() or get("email") or get("id"), get("id"), get("email"))
+    has_full_name = {*first.split()} < {*get("name").split()}
+    name = get("name") if has_full_name else f"{first} {last}".strip()
+    email = get("email") if EMAIL.fullmatch(get("email")) else ""
+    return Person(name or email or get("id"), get("id"), email, line=line, cells=cells)

@@ -1,0 +1,148 @@
+"""Chooses the column that identifies students. A join code follows from its value, which is the student's key."""
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing import fold_text
+from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, normalize_heading
+from zarathustra.sdk.competitions.host.rosters import Person, Roster
+
+FULL_NAME: Final = "full name"  # stands for a column, because a name can be spread over two
+ROW_NUMBERS: Final = "The keys look like row numbers. If a student's number changes, the grade goes to somebody else."
+
+
+@dataclass(frozen=True)
+class KeyedRoster:
+    """A roster's people, each once and with a key. `rule` says where the keys are from, unless it is a plain list."""
+
+    people: Sequence[Person]
+    rule: str
+    warnings: Sequence[str]
+
+
+def assign_keys(roster: Roster, *, column: str | None = None, last_keys: Collection[str] = ()) -> KeyedRoster:
+    """Take every key from one column: the given one, the one with the `last_keys` that were used, or the safest.
+
+    Raises Invalid(BAD_ARGUMENT) if the choice is ambiguous, or if a key is missing or shared.
+    """
+    if roster.table is None:
+        if column is not None:
+            raise Invalid(Reason.BAD_ARGUMENT, "the roster is a plain list without columns, so leave out --key")
+        return assign_earlier_keys(roster)
+    columns = _list_keys_by_column(roster.people, roster.table)
+    if column is None:
+        column = _recognize_column(columns, last_keys) or _choose_column(roster.table, columns)
+    else:
+        column = _find_heading(columns, column)
+    people = [
+        replace(person, key=key, name=person.name or key, email=key if EMAIL.fullmatch(key) else person.email)
+        for person, key in zip(roster.people, columns[column], strict=True)
+    ]
+    if missing := next((one for one in people if not one.key), None):
+        why = f"line {missing.line} of the roster ({missing.name or 'no name'}) has no usable value under {column!r}"
+        raise Invalid(Reason.BAD_ARGUMENT, f"{why}: fill it in, delete the row, or {_suggest_columns(columns)}")
+    rule = f"Students are identified by {_describe_column(column)}, so those values must not change."
+    return _finish(roster, people, rule, remedy=f"correct {_describe_column(column)}, or {_suggest_columns(columns)}")
+
+
+def assign_earlier_keys(roster: Roster) -> KeyedRoster:
+    """Give each person the key of release 0.6.0, or else their address, ID or name. Raises Invalid(BAD_ARGUMENT)."""
+    people, left_out = [], list(roster.left_out)
+    for one in roster.people:
+        if key := roster.earlier_keys.get(one.line) or one.email or one.id or one.name:
+            people.append(replace(one, key=key, name=one.name or key))
+        else:
+            left_out.append(f"Line {one.line} is left out, because it has no name, ID or e-mail address.")
+    sources = " or ".join(dict.fromkeys(map(_describe_source, people)))
+    rule = f"People are identified by {sources}, so those values must not change." if roster.table else ""
+    return _finish(replace(roster, left_out=left_out), people, rule, remedy="give each person their own e-mail or ID")
+
+
+def _list_keys_by_column(people: Sequence[Person], table: RosterTable) -> dict[str, list[str]]:
+    """Return the keys that each column would give. A spreadsheet drops leading zeros, so a key has none."""
+    columns = {
+        heading: [re.sub(r"^0+(?=\d+$)", "", clean_text(one.cells[heading])) for one in people]
+        for heading in table.headings
+    }
+    for heading in table.find_email_columns():  # a placeholder such as "n/a" is no key
+        columns[heading] = [key if EMAIL.fullmatch(key) else "" for key in columns[heading]]
+    if any(map(table.find_columns, ("name", "first", "last"))):
+        return {FULL_NAME: ["" if one.name in (one.id, one.email) else one.name for one in people], **columns}
+    return columns
+
+
+def _recognize_column(columns: Mapping[str, Sequence[str]], last_keys: Collection[str]) -> str | None:
+    """Find the last key column by its values, because another export may have other headings, or more columns."""
+    matches = {name: len(set(map(fold_text, keys)).intersection(last_keys)) for name, keys in columns.items()}
+    best = max(matches, key=matches.__getitem__)
+    return best if matches[best] else None
+
+
+def _choose_column(table: RosterTable, columns: Mapping[str, Sequence[str]]) -> str:
+    """Prefer the e-mail address, then a student ID, then the name."""
+    emails = table.find_email_columns()
+    if len(emails) > 1:
+        why = f"the roster has e-mail addresses under {' and '.join(map(repr, emails))}"
+        raise Invalid(Reason.BAD_ARGUMENT, f"{why}: {_suggest_columns(columns)}")
+    ids = [one for one in table.find_columns("id") if not _are_row_numbers(columns[one], heading=one)]
+    for column in (*emails, *ids, FULL_NAME):
+        if column in columns:
+            return column
+    why = "the roster has no e-mail addresses, and no known heading for a student's ID or name"
+    raise Invalid(Reason.BAD_ARGUMENT, f"{why}: {_suggest_columns(columns)}")
+
+
+def _are_row_numbers(keys: Sequence[str], heading: str = "") -> bool:
+    """Return whether keys count the rows, as 1, 2, 3 or S01, S02 do. Under a plain "ID", they may start anywhere."""
+    numbers = [int(found[1]) for key in keys if (found := re.fullmatch(r"\D*(\d{1,9})\.?", key))]
+    if not numbers or len(numbers) < len(list(filter(None, keys))):
+        return False
+    start = min(numbers) if normalize_heading(heading) == "id" else 0
+    return max(numbers) - start <= 2 * len(numbers)
+
+
+def _find_heading(columns: Mapping[str, Sequence[str]], wanted: str) -> str:
+    found = [wanted] if wanted in columns else [one for one in columns if fold_text(one) == fold_text(wanted)]
+    if not found:
+        raise Invalid(Reason.BAD_ARGUMENT, f"the roster has no column {wanted!r}: {_suggest_columns(columns)}")
+    return found[0]
+
+
+def _suggest_columns(columns: Mapping[str, Sequence[str]]) -> str:
+    complete = [repr(name) for name, keys in columns.items() if all(keys) and 2 * len(set(keys)) > len(keys)]
+    examples = f" ({', '.join(complete[:8])})" if complete else ""
+    return f"pass --key with the column that identifies students{examples}"
+
+
+def _describe_column(column: str) -> str:
+    return "their names" if column == FULL_NAME else f"the column {column!r}"
+
+
+def _describe_source(person: Person) -> str:
+    for heading, cell in person.cells.items():
+        if clean_text(cell) == person.key:
+            return _describe_column(heading)
+    return "their names" if person.key == person.name else "their whole lines"
+
+
+def _finish(roster: Roster, people: Sequence[Person], rule: str, *, remedy: str) -> KeyedRoster:
+    """Merge the rows of a student who is in two sections, and refuse two people with one key."""
+    unique: dict[str, Person] = {}
+    warnings = list(roster.left_out)
+    for person in people:
+        first = unique.setdefault(fold_text(person.key), person)
+        if first is person:
+            continue
+        may_be_namesake = not (person.email or person.id) and person.key == person.name
+        if first != person or may_be_namesake:
+            count = sum(fold_text(one.key) == fold_text(person.key) for one in people)
+            raise Invalid(Reason.BAD_ARGUMENT, f"{person.key!r} is listed {count} times: {remedy}")
+        warnings.append(f"Line {person.line} is left out, because line {first.line} has {person.name} already.")
+    if roster.table and _are_row_numbers([one.key for one in people]):
+        warnings.append(ROW_NUMBERS)
+    return KeyedRoster(list(unique.values()), rule, warnings)

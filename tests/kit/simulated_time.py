@@ -16,6 +16,7 @@ import selectors
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor, Future
 from itertools import count
+from math import ulp
 from typing import Any, ParamSpec, TypeVar, TypeVarTuple
 
 P = ParamSpec("P")
@@ -90,6 +91,8 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
 
     def time(self) -> float:
         """Return simulated seconds."""
+        # After half a year, adding a nanosecond no longer changes the time, and asyncio would never find a timer due.
+        self._clock_resolution = max(self._clock_resolution, ulp(self._simulated.now_s))
         return self._simulated.now_s
 
     def run_in_executor(self, executor: Executor | None, func: Callable[[*Ts], T], *args: *Ts) -> "asyncio.Future[T]":

@@ -24,6 +24,7 @@ from tests.kit.free_entry.chain import open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import generate_scenario
 from tests.kit.people.history import run_people
+from tests.kit.people.term import Term
 from tests.kit.simnet.stage import open_in_real_time
 from tests.kit.simulator.campaign import describe, describe_failure, find_shortest, run_campaign
 from tests.kit.simulator.history import run_history
@@ -37,6 +38,7 @@ def main() -> int:
     parser.add_argument("--competitions", action="store_true", help="run competitions instead of open projects")
     parser.add_argument("--free-entry", type=int, metavar="N", help="run N histories of free entry instead")
     parser.add_argument("--people", type=int, metavar="N", help="run N histories of entrants' commands instead")
+    parser.add_argument("--terms", type=int, metavar="N", help="run N terms of a teacher and her students instead")
     parser.add_argument("--log", default="CRITICAL", help="lowest level of the services' logs that is shown")
     arguments = parser.parse_args()
     level = logging.getLevelNamesMapping()[arguments.log.upper()]
@@ -47,6 +49,8 @@ def main() -> int:
         return simulate_free_entry(range(arguments.seed, arguments.seed + arguments.free_entry))
     if arguments.people is not None:
         return simulate_people(range(arguments.seed, arguments.seed + arguments.people))
+    if arguments.terms is not None:
+        return simulate_people(range(arguments.seed, arguments.seed + arguments.terms), Term)
     failed = 0
     with TemporaryDirectory() as directory, open_in_real_time(Path(directory)) as stage:
         run = partial(run_history, stage)
@@ -77,12 +81,12 @@ def simulate_free_entry(seeds: range) -> int:
     return 1 if failed else 0
 
 
-def simulate_people(seeds: range) -> int:
+def simulate_people(seeds: range, build_history: type[Term] | None = None) -> int:
     """Run one history of entrants' commands for each seed, and return the exit status."""
     failed = []
     with TemporaryDirectory() as directory, open_network(Path(directory)) as network:
         for seed in seeds:
-            say(str(result := run_people(network, seed)))
+            say(str(result := run_people(network, seed, build_history)))
             failed += [seed] if result.breach else []
     say(f"{len(seeds)} histories in {sum(os.times()[:4]):.0f} CPU seconds; seeds that failed: {failed or 'none'}")
     return 1 if failed else 0

@@ -101,11 +101,15 @@ class Contest:
             return await fetch_token_balance(self.chain, self.token, account)
         return await self._submissions.fetch_balance(account)
 
+    async def release(self) -> bool:
+        """Release the test set if the contract allows that now, and return whether it did."""
+        await self.store.add(SEALED_SET)
+        return await self.chain.try_send(HOST, self.holdout, "release", self.project_id, DIGEST)
+
     async def act(self, competition: Competition) -> None:
         """Release the test set, give a verdict, or send a keeper's call. Relayers must collect their own refunds."""
         if competition.phase is Phase.AWAITING_TEST_SET and now() >= self.release_at:
-            await self.store.add(SEALED_SET)
-            await self.chain.send(HOST, self.holdout, "release", self.project_id, DIGEST)
+            assert await self.release()
             competition = await self.fetch()
         for duty in list_duties(CompetitionState(competition), Role.KEEPER):
             if duty.step is not Step.SETTLE or await self._decide(competition):

@@ -2,13 +2,13 @@
 
 import asyncio
 import traceback
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from math import inf
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Any, Final
 
 from tests.kit.free_entry.chain import Chain, Network
 from tests.kit.people.person import Person
@@ -38,14 +38,14 @@ class Result:
         )
 
 
-def run_people(network: Network, seed: int) -> Result:
-    """Play one history, and restore the chain."""
+def run_people(network: Network, seed: int, build_history: Callable[..., Any] | None = None) -> Result:
+    """Play one history of entrants, or another kind such as a `Term`, and restore the chain."""
     result = Result(seed)
 
     async def run(folder: Path, chain: Chain) -> None:
         snapshot = await chain.call("evm_snapshot")
         try:
-            await _History(network, chain, folder, result).play()
+            await (build_history or _History)(network, chain, folder, result).play()
         finally:
             await chain.revert(snapshot)
 

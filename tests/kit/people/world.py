@@ -49,6 +49,7 @@ class Terms:
     slots: int
     has_prize: bool
     counts_best: bool
+    host_grades: bool = False
 
 
 class _Relayer(Site):
@@ -82,6 +83,7 @@ class World:
         scenario = Scenario(0, (), slots=terms.slots, prize=int(terms.has_prize))
         contest = Contest(network, self.chain, scenario, project_id)
         metadata = json.loads(BOARD_ARTEFACTS.metadata) | json.loads(METADATA) | {"countsBest": terms.counts_best}
+        metadata |= {"hostGrades": True} if terms.host_grades else {}
         contest.store, contest.metadata = self.store, json.dumps(metadata)
         return contest
 
@@ -101,7 +103,8 @@ class World:
                 await site.start()
                 stack.push_async_callback(site.kill)
                 self.chain.relayers.add(format_data(site.address))
-                session = aiohttp.ClientSession(connector=aiohttp.UnixConnector(site.client.url))
+                # An idle connection would wake the loop every 15 simulated seconds.
+                session = aiohttp.ClientSession(connector=aiohttp.UnixConnector(site.client.url, force_close=True))
                 self._sessions[url] = await stack.enter_async_context(session)
             for contest in self.contests:
                 await contest.publish()

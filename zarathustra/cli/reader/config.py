@@ -73,13 +73,14 @@ def private_option(command: F) -> F:
     """Add --allow-private-network, whose value goes to the context's `meta[IS_PRIVATE]`."""
     option = click.option(
         "--allow-private-network",
+        "private",
         is_flag=True,
         is_eager=True,  # NETWORK_SOURCE reads it
         expose_value=False,
         callback=lambda context, _parameter, value: context.meta.update({IS_PRIVATE: value}),
         help="Accept a private network, whose servers may be on your intranet and use plain HTTP.",
     )
-    return option(old_flag("--private", "allow_private_network")(command))
+    return option(old_flag("--private", "private")(command))
 
 
 @click.group(cls=SectionedGroup)

@@ -71,6 +71,12 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "Services": "--for --domain --kafka --image --namespace --set",
         "Checks and prompts": "--no-check --other-server --wait --yes",
     },
+    "project grades": {
+        "Students": "--names --count --key",
+        "Files to write": "--output --save-entries",
+        "Scoring": "--late --test-set --folder",
+        "Network and account": "--network --key-file --password-file",
+    },
     "project init": {
         "A continuous project from your PyTorch model": (
             "--module --evaluator --weights --higher-is-better --best --reward --duration"

@@ -11,6 +11,7 @@ from typing import Any, cast
 import click
 
 from zarathustra.cli.context import FILE, FOLDER, ID, NEW_FILE, Account, F, echo_json, signing_options, wrap
+from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.running import act, read
 from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.core.types import ProjectId
@@ -81,7 +82,7 @@ def invite(  # noqa: PLR0913, PLR0917  (one parameter for each option)
         click.echo("For links that work on any device, add --website URL.", err=True)
 
 
-@click.command()
+@click.command(cls=SectionedCommand)
 @click.argument("project_id", type=ID)
 @roster_options
 @click.option("--save-entries", type=FOLDER, help="Save each entry that counts in this folder, predictions as CSV.")

@@ -26,6 +26,7 @@ from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.delivery import deliver_code
 from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
 from zarathustra.sdk.competitions.entrant.entry_lists import EntryList, fetch_entry_list
+from zarathustra.sdk.competitions.entrant.joining import confirm_student
 from zarathustra.sdk.competitions.entrant.positions import add_units
 from zarathustra.sdk.competitions.entrant.refunds import refund_bonds
 from zarathustra.sdk.competitions.entrant.registration import (
@@ -190,7 +191,7 @@ class ProjectHandle:
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
                 better than a constant or was misread, or if `fitted_on` was edited.
             free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
-            private: Keep this model's scores off the leaderboards.
+            private: Keep this model's scores off the leaderboards. A class whose host grades it refuses this.
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
                 model unencrypted. You must then trust it: it could register a copy of the model and take the prize.
             pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
@@ -214,6 +215,8 @@ class ProjectHandle:
 
         async def submit_model(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
             if await is_in_competition(client.reader, self.project_id):
+                is_explicit = bool(join) or self.network.is_account_explicit
+                confirm_student(client, tickets, self.project_id, log_notice, is_explicit=is_explicit)
                 entry = await enter_competition(client, tickets, self.project_id, content, options, log_notice)
                 entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
                 position = await add_units(client.reader, await entrant.resume(until_final=wait))
@@ -295,9 +298,12 @@ class ProjectHandle:
         """
         listed = [entries] if isinstance(entries, str | int) else entries
         names = None if listed is None else [str(one) for one in listed]
-        return self.network.act(
-            lambda client, tickets: choose_entries(client, tickets, self.project_id, names, log_notice)
-        )
+
+        async def pick(client: Client, tickets: TicketFolder) -> Mapping[Cid, bool]:
+            confirm_student(client, tickets, self.project_id, log_notice, is_explicit=self.network.is_account_explicit)
+            return await choose_entries(client, tickets, self.project_id, names, log_notice)
+
+        return self.network.act(pick)
 
     def refund(self, *, to: str | None = None) -> Wei:
         """Take back the bonds of your claims that have ended, and return their sum. `resume` does this too.

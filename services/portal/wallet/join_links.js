@@ -22,7 +22,8 @@ export async function openJoinLink(link, network) {
   const { key, projectId } = storeLink(readCode(link), readName(link));
   const wallet = connectWithKey(key, network);
   const { user, isRevoked } = await fetchUse(wallet, projectId).catch(() => ({})); // a submission is checked anyway
-  if (!(user || isRevoked) || findAccount()?.key !== key) return;
+  if (findAccount()?.key !== key) throw new Error("You have been signed out meanwhile. Open your join link again.");
+  if (!(user || isRevoked)) return;
   signEverybodyOut();
   if (isRevoked) throw new Error("The host has replaced this join link: ask for your new one.");
   const own = listSignedOutAccounts().find(({ address }) => address === user);

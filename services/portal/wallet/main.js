@@ -48,6 +48,7 @@ const providers = new Map(); // by name, as EIP-6963 announces them
 const uploadForm = find("upload") && new UploadForm(find("upload"), network, showBrowserAccount);
 let provider;
 let shownAddress;
+let latestLink;
 
 function run(element, title, fields = {}) {
   const { action, ...options } = element.dataset;
@@ -129,10 +130,12 @@ function showSignedOutAccounts(accounts) {
 async function followJoinLink() {
   const link = location.href;
   if (!isJoinLink(link)) return;
+  latestLink = link;
   history.replaceState(null, "", location.pathname); // a student may share the page's address, or the screen
   const show = (className, textContent) => Object.assign(find("joined"), { className, textContent });
   show("busy", "Checking your join link…");
   const error = await openJoinLink(link, network).catch((error) => error);
+  if (link !== latestLink) return;
   if (hasStorage()) showBrowserAccount();
   if (error) show("callout bad", explain(error));
   else show("callout good", "Your join link has signed you in. Keep it to yourself, and open it again on any device.");

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from services.portal.projection.tables import state
 from tests.kit.portal.competition import PLAIN_EVALUATOR
 from tests.kit.portal.market import CONTRIBUTOR, MarketChain, publish
 from tests.kit.portal.relayer import serve_relayer, sign_name
@@ -58,6 +59,8 @@ async def open_edited(
         relayer.responses["relayer"] = replace(relayer.responses["relayer"], deadline_margin_seconds=margin)
         relayer.responses["names"] = Names((), in_classes=(NAME,))
         async with open_site(folder, chain, store=store, public_relayer_urls=(relayer.url,)) as site:
+            async with site.database.write() as connection:
+                await connection.execute(state.update().values(block_number=10, block_ms=1_000 * (DEADLINE - 86_400)))
             await site.wait_for("/projects/1", "Second")
             yield site
 
@@ -79,7 +82,7 @@ async def test_unreadable_first_metadata_does_not_let_the_owner_set_terms_later(
 
 async def test_class_is_listed_as_open_and_mentions_no_money(tmp_path: Path) -> None:
     async with open_edited(tmp_path, events.InvitationsRequired(1, 1), prize=0) as site:
-        await site.wait_for("/projects/1", "account join YOUR_LINK")
+        await site.wait_for("/projects/1", 'account join "YOUR_LINK"')
         assert b"Closed to new entries" not in await site.wait_for("/", "1 open")
         await site.wait_for("/v1/offers", '"items":[]')
         for tab in ("", "/rules", "/enter", "/leaderboard", "/updates", "/entries", f"/entries/0x{CONTRIBUTOR.hex()}"):
@@ -149,7 +152,7 @@ async def test_name_that_is_not_unique_appears_only_in_a_class(prize: int, tmp_p
 async def test_class_that_its_host_grades_ends_normally_without_a_release(
     facts: list[events.Fact], tmp_path: Path
 ) -> None:
-    async with open_edited(tmp_path, *facts, prize=0, first=GRADED, deadline=1_000) as site:
+    async with open_edited(tmp_path, *facts, prize=0, first=GRADED, deadline=1) as site:
         project = json.loads(await site.wait_for("/v1/projects/1", "the host grades"))
         assert project["competition"]["ending"] == ("FINISHED" if facts else None)
         tabs = [f"/projects/1{tab}" for tab in ("", "/rules", "/enter", "/leaderboard", "/manage")]
@@ -163,7 +166,7 @@ async def test_class_that_its_host_grades_ends_normally_without_a_release(
         assert f'"ranked":{int(bool(facts))}' in record
 
 
-@pytest.mark.parametrize(("first", "deadline", "ending"), [(FIRST, 1_000, "WITHHELD"), (GRADED, DEADLINE, "CANCELLED")])
+@pytest.mark.parametrize(("first", "deadline", "ending"), [(FIRST, 1, "WITHHELD"), (GRADED, DEADLINE, "CANCELLED")])
 async def test_earlier_or_cancelled_class_keeps_its_ending(
     first: object, deadline: int, ending: str, tmp_path: Path
 ) -> None:

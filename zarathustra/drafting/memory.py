@@ -10,10 +10,10 @@ from zarathustra.core.reasons import Reason
 
 @contextmanager
 def explaining_memory_errors() -> Iterator[None]:
-    """Raise Invalid(OVERSIZE) in place of a MemoryError. This also works as a decorator."""
+    """Raise Invalid(BAD_DATA) in place of a MemoryError. This also works as a decorator."""
     try:
         yield
     except MemoryError as error:
         clear_frames(error.__traceback__)  # frees the data, so that the error can be shown
         advice = "use fewer rows, leave out columns with --drop, or use a machine with more memory"
-        raise Invalid(Reason.OVERSIZE, f"there is not enough memory to build this project: {advice}") from error
+        raise Invalid(Reason.BAD_DATA, f"there is not enough memory to build this project: {advice}") from error

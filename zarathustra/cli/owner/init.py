@@ -379,7 +379,8 @@ def _init_competition(
         echo_plain(f"\nproject   {folder}\ntest set  {locate_test_set(folder)}")
         if draft.leaderboard_labels:
             echo_plain(f"labels    {locate_leaderboard_labels(locate_test_set(folder))}")
-        _echo_text("Keep the test set secret and back it up: you must release exactly this file after the deadline.")
+        why = "the grades depend on it" if options.is_class else "you must release exactly this file after the deadline"
+        _echo_text(f"Keep the test set secret and back it up: {why}.")
         _echo_next_step(folder)
     for warning in warnings:
         _warn(warning)

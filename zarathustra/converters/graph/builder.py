@@ -32,6 +32,10 @@ FEWER_NODES: Final = (
 Array = NDArray[Any]
 
 
+class ReshapeError(Invalid):
+    """A tensor was given a shape with another number of elements."""
+
+
 @dataclass(frozen=True, eq=False)
 class Node:
     """An op with its sources and tensors. `shape` is that of one sample of its output."""
@@ -67,7 +71,10 @@ class Value:
 
     def reshape(self, shape: Sequence[int]) -> "Value":
         """Return the same elements in another shape. This adds no node until an op needs that shape."""
-        require(prod(shape) == self.size, f"a tensor of shape {self.shape} cannot be reshaped to {tuple(shape)}")
+        if prod(shape) != self.size:
+            raise ReshapeError(
+                Reason.UNKNOWN_OP, f"a tensor of shape {self.shape} cannot be reshaped to {tuple(shape)}"
+            )
         return replace(self, shape=tuple(map(int, shape)))
 
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from onnx import AttributeProto, FunctionProto, GraphProto, ModelProto, NodeProto, defs, helper, numpy_helper
 
-from zarathustra.converters.graph.builder import Value, require
+from zarathustra.converters.graph.builder import ReshapeError, Value, require
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.onnx.fixed_batch import shrink_batch, take_first_sample
 from zarathustra.converters.onnx.loading import normalize_domain, read_opsets
@@ -73,7 +73,7 @@ class Interpreter:
                 return self._run_selecting(node, inputs, scope)
             return self._run_node(node, [given for given in inputs if not isinstance(given, Selection)], scope)
         except Invalid as error:
-            is_misfit = advice and "cannot be reshaped" in error.message and not error.details
+            is_misfit = advice and isinstance(error, ReshapeError) and not error.details
             return [Invalid(error.reason, error.message + advice) if is_misfit else error] * len(node.output)
         except (*MALFORMED, defs.SchemaError) as error:
             why = f"the node is malformed: {summarize(error)}{advice}"

@@ -26,7 +26,7 @@ def restore_predictions(spec: ProjectSpec, sample: bytes, model: bytes) -> bytes
         raise refuse("the project takes no files of predictions")
     architecture = spec.open_architecture
     template = load_template(spec.prediction_files, spec.evaluator.goals[0].definition, architecture, sample)
-    numbers = {architecture.inputs[0].id: np.arange(template.rows)[:, None]}
+    numbers: dict[str, Array] = {architecture.inputs[0].id: np.arange(template.rows)[:, None]}
     (outputs,) = build_graph(*read_model(architecture, model)).run(numbers).values()
     return write_predictions(template, _format_outputs(template, outputs.astype(np.float64)))
 
@@ -53,4 +53,4 @@ def _compute_probabilities(template: Template, logits: Array) -> Array:
     log_totals = np.logaddexp(0, logits) if is_binary else np.logaddexp.reduce(logits, axis=1, keepdims=True)
     exact = np.exp(logits - log_totals)
     rounded = exact.round(DECIMALS)
-    return np.where(compute_outputs(template.setup, template.metric, rounded) == logits, rounded, exact)
+    return np.asarray(np.where(compute_outputs(template.setup, template.metric, rounded) == logits, rounded, exact))

@@ -70,7 +70,7 @@ def fit_table(table: Table, inputs: Columns, target: Target, rules: EncodingOpti
             remarks[topic].append(text)
     notes |= {topic: ", ".join(texts) for topic, texts in remarks.items()}
     if not fitted:
-        has_text = any("(text with" in remark for remark in remarks["left out"])
+        has_text = any(one.dtype == object and len(set(one[is_present(one)])) > 1 for one in inputs.values())
         advice = ". To learn from sentences, host a competition with --holdout, in which any model can enter"
         raise refuse("no column is left to learn from" + advice * has_text, **notes)
     if rules.is_raw:

@@ -11,6 +11,7 @@ from pathlib import Path
 import lightgbm
 import numpy as np
 import pandas as pd
+import pytest
 import pytest_asyncio
 from aiohttp import web
 from aiohttp.test_utils import TestServer as Server
@@ -28,18 +29,20 @@ from tests.kit.relayer import RELAYER, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
 from tests.kit.wording import find_model_words
-from zarathustra import Zarathustra
+from zarathustra import Zarathustra, join
 from zarathustra.chain.abi import MODEL_SUBMISSION
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.cli.main import cli
 from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.sdk.publishing.folders import load_project
+from zarathustra.signing.join_codes import parse_join_code, parse_join_link
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -329,3 +332,72 @@ async def test_secret_and_model_file_win_from_a_fresh_notebook_without_linux(net
     [row] = json.loads(await network.run("third", "project leaderboard 1 --json"))["teams"]
     assert row["members"] == ["Ada", "Bob"]
     assert "withdrawn 500 USDC" in await network.run("third", f"account withdraw --token USDC --to {WALLET}")
+
+
+@pytest_asyncio.fixture
+async def links(network, tmp_path, monkeypatch) -> AsyncIterator[dict[tuple[str, int], str]]:
+    """Ada's and Ben's links to two classes. Python shares its configuration folder with the commands of "lab"."""
+
+    async def serve_network(_request) -> web.Response:
+        return web.Response(text=published)
+
+    published = (tmp_path / "network.json").read_text()
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "lab"))
+    await network.publish(f"{INIT} --invited")
+    (pd.read_csv("waves.csv") + 0.01).to_csv("waves.csv", index=False)  # a test set serves one class at a time
+    await network.run("owner", f"{INIT} --invited".replace("init waves", "init second"))
+    await network.run("owner", "project publish second --yes")
+    await network.contest.market.certify(Verdict())
+    (app := web.Application()).router.add_get("/network.json", serve_network)
+    async with Server(app) as server:
+        found = {}
+        for project in 1, 2:
+            invited = json.loads(await network.run("owner", f"project invite {project} --count 2 --json"))
+            for name, one in zip(("Ada", "Ben"), invited["invitations"], strict=True):
+                found[name, project] = parse_join_code(one["code"]).to_link(str(server.make_url("")), name)
+        yield found
+
+
+async def test_students_on_a_shared_computer_submit_only_as_themselves(network, links):
+    async def run(command: str, status: int = 0) -> str:
+        return await network.run("lab", command, status=status)
+
+    async def list_entered() -> list[tuple[str, int]]:
+        accounts = {key: parse_join_link(link)[1].address for key, link in links.items()}
+        fetch_choice = network.contest.reader.holdout.fetch_choice
+        return [key for key, account in accounts.items() if (await fetch_choice(key[1], account)).sequence]
+
+    joined = await run(f"account join {links['Ada', 1]}")
+    assert ("signed in as Ada" in joined, "the host can read your entry" in joined) == (True, True)
+    await run(f"account join {links['Ada', 2]}")
+    assert "no private entries" in await run("submission submit 1 good.txt --private", 1)
+    assert await list_entered() == []
+    entered = await run("submission submit 1 good.txt")
+    assert ("signed in as Ada" in entered, "and grades it" in entered) == (True, True)
+    assert "Ada" not in await run("project leaderboard 1 --json")
+    assert Zarathustra.from_profile().project(1).network.address == (
+        (await asyncio.to_thread(join, links["Ada", 1])).network.address
+    )
+
+    adas_notebook = await asyncio.to_thread(join, links["Ada", 2])
+    await run(f"account join {links['Ben', 1][:-30]}", 1)
+    assert "may be somebody else's" in await run("submission submit 2 good.txt", 1)
+    await run(f"account join {links['Ada', 2]}")
+    await asyncio.to_thread(join, links["Ben", 1])
+    for command in "submit 1 good.txt", "submit 2 good.txt", "choose 2 --default":
+        assert "may be somebody else's" in await run(f"submission {command}", 1)
+    for handle in adas_notebook, Zarathustra.from_profile().project(2):
+        with pytest.raises(Invalid, match="may be somebody else's"):
+            await asyncio.to_thread(handle.submit, "good.txt")
+    await run(f"account join {links['Ben', 1]}")
+    assert "you are not signed in" in await run("submission submit 2 good.txt", 1)
+    assert "signed in as Ben" in await run("submission submit 1 good.txt")
+    assert await list_entered() == [("Ada", 1), ("Ben", 1)]
+    profile = joined.partition("with the profile ")[2].split()[0]
+    assert "signed in as Ada" in await run(f"--profile {profile} submission choose 1")
+
+    await network.contest.warp((await network.contest.fetch()).details.release_until + 1)
+    await network.contest.owner.holdout.send_if_due("skip", 1)
+    for command in "submission list", "project leaderboard 1", "submission resume":
+        output = await run(command)
+        assert ("host grades" in output, "did not provide" in output, "called off" in output) == (True, False, False)

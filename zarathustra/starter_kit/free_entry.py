@@ -68,7 +68,7 @@ the test set is released. The host can move the deadline later: `zarathustra pro
 
 CLASS_ACCOUNT: Final = """\
 ```sh
-zarathustra account join YOUR_LINK{private}
+zarathustra account join "YOUR_LINK"{private}
 ```
 
 Your join link is your account on every device, so keep it to yourself. If the host sent you a code instead, run

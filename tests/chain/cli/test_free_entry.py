@@ -176,7 +176,7 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
         return [(row["name"], row["evidence"].lower()) for row in rows] == [("Ada", "checked"), ("Bob", "checked")]
 
     run, contest = network.run, await network.publish(f"{INIT} --invited")
-    assert ("account join YOUR_LINK" in network.read_brief(), "withdraw" in network.read_brief()) == (True, False)
+    assert ('account join "YOUR_LINK"' in network.read_brief(), "withdraw" in network.read_brief()) == (True, False)
     ada, bob = (
         one["code"] for one in json.loads(await run("owner", "project invite 1 --count 2 --json"))["invitations"]
     )

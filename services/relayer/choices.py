@@ -47,10 +47,8 @@ class Choices:
             raise Invalid(Reason.BAD_ARGUMENT, f"choose between 1 and {slots} different entries")
         require_signer(account, self._context.digests.choice(project_id, choice), request.signature)
         await require_not_revoked(self._context, snapshot, account, request.code)
-        current, known = (
-            await self._holdout.fetch_choice(project_id, account),
-            self._tables.choices.find_accepted(project_id, account),
-        )
+        current = await self._holdout.fetch_choice(project_id, account)
+        known = self._tables.choices.find_accepted(project_id, account)
         latest = known.choice if known and known.choice.sequence > current.sequence else current
         if choice == latest:
             return False

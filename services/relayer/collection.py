@@ -40,16 +40,15 @@ class EntryCollection:
         return await self._read_encrypted(model)
 
     async def _authorize(self, snapshot: Snapshot, request: CollectionRequest) -> None:
-        digest = self._context.digests.collection(
-            snapshot.project_id, request.account, request.commitment, request.time
-        )
+        signed = request.account, request.commitment, request.time
+        digest = self._context.digests.collection(snapshot.project_id, *signed)
         require_signer(snapshot.project.owner, digest, request.signature)
         validate_time(request.time, None, self._context.now)  # a release makes the key public, so requests must expire
         if not snapshot.is_class:
             raise decline("a host can read entries only in a class, which is by invitation and has no prize")
         if not await self._context.fetch_host_grades(snapshot):
             raise decline("this class's published rules do not let its host read entries")
-        if snapshot.phase is Phase.REGISTRATION:  # the only phase in which the deadline can be extended
+        if snapshot.phase is Phase.REGISTRATION:  # also if she has extended a deadline that had just passed
             raise Invalid(Reason.WRONG_PHASE, "a host can read entries only after the deadline")
 
     async def _read_encrypted(self, model: Model) -> bytes:

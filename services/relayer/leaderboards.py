@@ -97,18 +97,16 @@ class Leaderboards:
             else:
                 self._validate_limits(project_id, request.account, len(file))
                 self._quota.take(snapshot.name_quota(request.account, client))
+                with_threshold = self._boards.get_baseline(project_id, whole=True)
                 with self._seconds.time():
-                    score = await asyncio.to_thread(
-                        split.score, file, self._boards.get_baseline(project_id, whole=True)
-                    )
+                    score = await asyncio.to_thread(split.score, file, with_threshold)
                 is_shuffled = await asyncio.to_thread(looks_shuffled, split, file)
                 self._validate_limits(project_id, request.account, len(file))  # concurrent uploads passed the first
             self._save(project_id, request, file, score)
         await self.rows.update(snapshot, request.account)
         known, baseline = self.find_place(project_id, request.account), self._boards.get_baseline(project_id)
-        place = self._boards.compute_place(
-            project_id, request.account, max(score, known.best_score) if known else score
-        )
+        best_score = max(score, known.best_score) if known else score
+        place = self._boards.compute_place(project_id, request.account, best_score)
         left, step = self._count_uploads_left(project_id, request.account), estimate_step(score, baseline)
         return Placement(score, place.best_score, place.place, place.entrants, left, is_shuffled, baseline, step)
 
@@ -121,9 +119,8 @@ class Leaderboards:
         if snapshot.phase is not Phase.REGISTRATION:
             raise Invalid(Reason.WRONG_PHASE, "the public leaderboard closed at the deadline")
         await require_not_revoked(self._context, snapshot, request.account)
-        if snapshot.competition.is_by_invitation and not await fetch_is_invited(
-            self._context, snapshot, request.account
-        ):
+        needs_code = snapshot.competition.is_by_invitation
+        if needs_code and not await fetch_is_invited(self._context, snapshot, request.account):
             raise decline(NOT_INVITED)
 
     async def fetch_board(self, snapshot: Snapshot) -> Board:
@@ -142,10 +139,10 @@ class Leaderboards:
         """Return an account's predictions, or the labels. Raises Invalid(WRONG_PHASE) while they are secret."""
         if not snapshot.competition.is_released:
             raise Invalid(Reason.WRONG_PHASE, "labels and predictions are published when the test set is released")
-        name = (
-            name_predictions(account, self._boards.find_file_hash(snapshot.project_id, account)) if account else LABELS
-        )
-        return self._database.read_file(snapshot.project_id, name)
+        if account is None:
+            return self._database.read_file(snapshot.project_id, LABELS)
+        file_hash = self._boards.find_file_hash(snapshot.project_id, account)
+        return self._database.read_file(snapshot.project_id, name_predictions(account, file_hash))
 
     def delete_files(self, project_id: ProjectId) -> None:
         """Delete a competition's labels and predictions. The scores stay, because they order the models' scoring."""

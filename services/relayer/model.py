@@ -1,6 +1,6 @@
 """An entrant's model at the relayer, and its status as a pure function of the chain."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
 from services.relayer.competitions import Snapshot
@@ -104,10 +104,18 @@ def describe_model(snapshot: Snapshot, model: Model, relayer: Address) -> Entry:
     """Return a model's status. Anybody can ask for it, so it leaves out a private score."""
     state, detail = _describe_claims(snapshot, model, relayer) or _describe_unclaimed(snapshot, model)
     score, gain = (None, None) if model.is_private else (model.score, model.gain)
-    entry = Entry(
-        model.commitment, state, detail, score, gain, needs_model=model.needs_resending, problem=model.problem
+    return Entry(
+        model.commitment,
+        state,
+        detail,
+        score,
+        gain,
+        needs_model=model.needs_resending,
+        is_dropped=model.is_replaced,
+        sequence=model.sequence,
+        public_score=model.public_score,
+        problem=model.problem,
     )
-    return replace(entry, is_dropped=model.is_replaced, sequence=model.sequence, public_score=model.public_score)
 
 
 def _describe_claims(snapshot: Snapshot, model: Model, relayer: Address) -> tuple[EntryState, str] | None:

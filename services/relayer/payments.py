@@ -85,9 +85,8 @@ class Payments:
             raise decline(f"the transfer does not cover the relayer's fee of {ETH.format(needs.fee)} for this size")
         earlier = self._tables.ledger.sum_payments(project_id)
         reserved = min(needs.stored_bytes, max(0, self._database.measure_room(project_id) - earlier.reserved_bytes))
-        seconds = min(
-            needs.scoring_seconds, max(0, self._bookings.compute_limit(project_id) - earlier.reserved_seconds)
-        )
+        free_seconds = max(0, self._bookings.compute_limit(project_id) - earlier.reserved_seconds)
+        seconds = min(needs.scoring_seconds, free_seconds)
         with self._database.transaction():
             self._tables.competitions.track(project_id)
             payment = Payment(Wei(amount), needs.compute_gas_credit(amount), reserved, seconds)

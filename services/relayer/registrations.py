@@ -60,10 +60,8 @@ class Registrations:
         if state is not None and not is_extended:
             return Entry(request.commitment, state)
         self._require_open(snapshot, funds, account)
-        if (
-            self._tables.entries.count_since(project_id, account, self._context.now - DAY)
-            >= self._settings.entries_per_account
-        ):
+        entries_today = self._tables.entries.count_since(project_id, account, self._context.now - DAY)
+        if entries_today >= self._settings.entries_per_account:
             raise decline(f"the relayer registers {self._settings.entries_per_account} entries per account and day")
         self._quota.take(client)
         self._insert(snapshot, account, request.commitment, EntryState.QUEUED, None)
@@ -134,10 +132,8 @@ class Registrations:
         """Return why the relayer takes no registration from an account, by default a new one, or an empty string."""
         if closure := self._find_closure(snapshot):
             return closure
-        if (
-            self._tables.entries.count_other_accounts(snapshot.project_id, account)
-            >= self._settings.entries_per_competition
-        ):
+        other_entrants = self._tables.entries.count_other_accounts(snapshot.project_id, account)
+        if other_entrants >= self._settings.entries_per_competition:
             return f"the relayer has registered its {self._settings.entries_per_competition:,} entrants here"
         if self._count_seconds_left(snapshot) < self._count_rounds_ahead(snapshot, funds) * ROUND_SECONDS:
             return "the relayer has more entries in its queue than it can send before the deadline"

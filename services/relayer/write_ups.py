@@ -29,9 +29,7 @@ class WriteUps:
         known = Revision(earlier.text, earlier.time) if earlier else None
         with replacing(self._context, f"write-up {project_id}", known, Revision(request.text, request.time)):
             self._quota.take(client)
-            self._tables.competitions.track(
-                project_id
-            )  # portals ask only about the competitions that the relayer lists
+            self._tables.competitions.track(project_id)  # portals ask only about listed competitions
             self._tables.results.save_write_up(project_id, request)
 
     async def read(self, project_id: ProjectId) -> SignedWriteUp:

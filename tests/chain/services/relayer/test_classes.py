@@ -9,6 +9,8 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
 from tests.kit.relayer import LABELS, FreeEntrant, add_release_key, release_with_real_check, run_relayer
+from zarathustra.chain import abi
+from zarathustra.chain.contracts import SendingContract
 from zarathustra.core.competition import Choice, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
@@ -19,6 +21,7 @@ from zarathustra.sdk.competitions.host.extending import extend_deadline
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.hosting import leave_test_set
 from zarathustra.sdk.competitions.host.invitations import invite
+from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
 from zarathustra.sdk.competitions.network_rules import fetch_rules
 from zarathustra.sdk.publishing.folders import LocalProject, declare_release
 from zarathustra.signing.ecdsa import sign_digest
@@ -163,3 +166,47 @@ async def test_relayer_releases_once_the_extended_deadline_is_final_and_again_af
     assert (await contest.fetch()).details.checks == 2
     with pytest.raises(Invalid, match="too late to extend"):
         await extend_deadline(contest.owner, 1, later.deadline + DAY)
+
+
+async def test_labels_are_not_uploaded_while_the_contract_would_refuse_the_release(prepared, monkeypatch):
+    uploads = []
+
+    async def upload(_pool, _settings, _project_id, test_set):
+        uploads.append(test_set)
+
+    monkeypatch.setattr("tests.kit.relayer.upload_test_set", upload)
+    metadata = set_released_by(prepared.artefacts.metadata, "https://ml.example.org/relayer")
+    contest = replace(prepared, artefacts=replace(prepared.artefacts, metadata=metadata))
+    contest = await contest.publish(replace(CLASS, invited_entries=0))
+    await contest.register(0, GOOD)
+    guardian = SendingContract(contest.market.owner, contest.market.deployment.get_contract(abi.ADMINISTRATION))
+    async with run_relayer(contest) as running:
+        await running.client.put_test_set(1, contest.test_set)
+        await contest.warp((await contest.fetch()).release_from)
+        await mine(contest.market.rpc, FINALITY_BLOCKS)
+        await guardian.send("pause")
+        await running.work()
+        assert not uploads
+        await contest.warp(*await guardian.simulate("pausedUntil"))
+        await running.work()
+        assert uploads == [contest.test_set]
+
+
+async def test_revocation_counts_even_if_only_another_relayer_has_it(prepared):
+    contest = await add_release_key(prepared).publish(CLASS)
+    second = run_relayer(contest, key=ENTRANTS[1], data_dir=contest.folder / "second")
+    async with run_relayer(contest) as running, second as other:
+        host = open_host(contest, running.url, other.url)
+        await running.client.put_labels(1, LABELS)
+        leaked, own = await invite(host, 1, ["Ada", "Al"])
+        await enter(running, leaked, BEST, ENTRANTS[0])
+        al = await enter(running, own, GOOD)
+        await running.work()
+        await other.client.revoke(1, parse_join_code(leaked.code).address, host.sign)
+        await release_with_real_check(contest)
+        await running.work()
+        assert len((await running.client.fetch_ranking(1)).rows) == 2
+        boards = await fetch_leaderboards(host.reader, 1)
+        for board in (boards.public, boards.final):
+            assert [(row.account, row.place) for row in board.rows] == [(al.address, 1)]
+        assert (await invite(host, 1, ["Ada", "Al"]))[0].code != leaked.code

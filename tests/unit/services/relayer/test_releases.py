@@ -14,7 +14,7 @@ COMPETITION = SimpleNamespace(deadline=0, release_from=HOUR, details=SimpleNames
     ("now", "was_running", "planned"),
     [
         pytest.param(HOUR, True, HOUR, id="on time"),
-        pytest.param(60, False, HOUR, id="quick restart"),
+        pytest.param(60, False, 60 + 3 * DAY, id="back just after the deadline"),
         pytest.param(HOUR, False, HOUR + 3 * DAY, id="off at the deadline"),
         pytest.param(DAY, True, 4 * DAY, id="chain stood still"),
         pytest.param(5 * DAY, False, 6 * DAY, id="not into the last day"),

@@ -4,6 +4,7 @@ import csv
 import shutil
 from dataclasses import replace
 from io import StringIO
+from zipfile import ZipFile
 
 import numpy as np
 import pandas as pd
@@ -48,7 +49,9 @@ async def test_grades_need_no_release_and_survive_close_a_new_roster_and_lost_fi
     assert "identified by the column 'University email'" in said
     assert links[0]["link"].endswith("&name=Ben%20Tran")
 
-    rows, local = pd.read_csv(next((tmp_path / "rents").rglob("test.csv"))), load_project(tmp_path / "rents")
+    local = load_project(tmp_path / "rents")
+    with ZipFile(tmp_path / "rents/data.zip") as archive, archive.open("test.csv") as file:
+        rows = pd.read_csv(file)
     for name, error in ERRORS.items():
         rows[["id"]].assign(y=rows["x"] ** 2 / 100 + error).to_csv(tmp_path / f"{name}.csv", index=False)
     async with open_client(load_network(tmp_path / "network.json"), ACCOUNTS[OWNER]) as teacher:

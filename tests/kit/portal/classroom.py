@@ -45,6 +45,9 @@ class Teacher(Protocol):
 
     async def wait_until(self, time: int) -> None: ...
 
+    async def release(self) -> None:
+        """Make sure that the test set is released."""
+
     async def grade(self, roster: Path) -> list[Mapping[str, Any]]: ...
 
 
@@ -95,6 +98,7 @@ class Classroom:
         await self._wait_for_scores("public_score")
         await self._look_around("open")
         await self._come_too_late(deadline + 3 * DAY)
+        await self._teacher.release()
         await self._check_grades()
         await self._look_around("ranked")
         assert not self._flaws, "\n".join(self._flaws)
@@ -161,6 +165,9 @@ class Classroom:
                     assert "Student 0" in await tab.locator("tr.mine").inner_text()
                 if path in ("/entries", "/enter"):
                     await tab.get_by_role("heading", name="My submissions: Student 0").wait_for()
+                if (path, phase) == ("/enter", "ranked"):
+                    assert await tab.inner_text("h1") == "Your result"
+                    assert not await tab.is_visible("#resend")
                 await self._inspect(tab, phase + path.replace("/", "-"))
                 self._flaws += [f"{path}: {one}" for one in find_chain_words(await tab.inner_text("body"))]
             for path in ("/", "/host", "/account", f"{HERE}/manage") if phase == "open" else ():
@@ -190,9 +197,10 @@ class Classroom:
             assert "has signed you in" in (told := await tab.inner_text("#joined.callout")), told
             assert "#" not in tab.url
             yield tab
-            code = link.partition("#")[2]
+            code = link.partition("#")[2].partition("&")[0]
             sent = str([(one.url, one.headers, one.post_data_buffer) for one in requests])
             assert code[:40] not in sent
+            assert f"ller%2D{student.number}" not in sent  # of the name in the link
             assert parse_join_code(code).key.reveal().hex() not in sent
 
     def _having(self, *habits: str) -> list[Student]:

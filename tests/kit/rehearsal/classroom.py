@@ -43,6 +43,12 @@ class TeacherAtTerminal:
     async def wait_until(self, time: int) -> None:
         await asyncio.to_thread(self._outages.switch_off, until=time)
 
+    async def release(self) -> None:
+        """The server was off over the deadline, so the relayer waits, and the teacher has her grades before it."""
+        assert "rows, hidden" in await self._type("show 1")
+        assert "ranked" in {row["status"] for row in await self.grade(self._home.parent / "roster.csv")}
+        await self._type("release-test-set 1 --wait")
+
     async def grade(self, roster: Path) -> list[Mapping[str, Any]]:
         return await self._read_table(f"grades 1 --names {roster}")
 
@@ -50,9 +56,10 @@ class TeacherAtTerminal:
         await self._type(f"{command} --output table.csv")
         return list(csv.DictReader((self._home / "table.csv").read_text(encoding="utf-8-sig").splitlines()))
 
-    async def _type(self, command: str) -> None:
+    async def _type(self, command: str) -> str:
         printed = await asyncio.to_thread(type_command, f"zarathustra project {command}", self._home)
         sys.stdout.write(f"$ zarathustra project {command}\n{printed}")
+        return printed
 
 
 def start_network(folder: Path) -> Processes:

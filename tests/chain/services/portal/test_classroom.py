@@ -48,17 +48,18 @@ class TeacherWithSdk:
         await extend_deadline(self._client, 1, deadline)
 
     async def wait_until(self, time: int) -> None:
+        await self._contest.warp(time)
+
+    async def release(self) -> None:
         contest = self._contest
 
         async def is_released() -> bool:
             return (await contest.fetch()).phase is Phase.CHECKING
 
-        await contest.warp(time)
-        if time >= (await contest.fetch()).release_from:
-            await mine(contest.market.rpc, FINALITY_BLOCKS)
-            await until(is_released)
-            [scores] = await score_test_set(contest.artefacts, contest.test_set)
-            await contest.end_check(Verdict(scores.code, scores.champion_score, scores.challenger_score))
+        await mine(contest.market.rpc, FINALITY_BLOCKS)
+        await until(is_released)
+        [scores] = await score_test_set(contest.artefacts, contest.test_set)
+        await contest.end_check(Verdict(scores.code, scores.champion_score, scores.challenger_score))
 
     async def grade(self, roster: Path) -> list[Mapping[str, Any]]:
         return [vars(one) for one in await fetch_grades(self._client, 1, roster)]

@@ -1,6 +1,7 @@
 """Runs a few histories of free entry with real relayers, and tests that the invariants notice a broken one."""
 
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
@@ -8,6 +9,7 @@ from tests.kit.free_entry.chain import Network, open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import HOUR, Kind, Scenario, Submission, generate_scenario
 from tests.kit.people.history import run_people
+from tests.kit.people.term import Term
 
 SEEDS = (5, 21, 34, 47, 57)  # in 57, a reorg undoes a refund and a transfer long after the end
 
@@ -45,3 +47,13 @@ def test_relayer_that_leaves_out_a_step_is_detected(network: Network, step: str,
 def test_what_an_entrant_was_last_told_is_what_happens(network: Network, seed: int) -> None:
     result = run_people(network, seed)
     assert not result.breach, str(result)
+
+
+@pytest.mark.parametrize("seed", [2, 3, 9])  # together they have every ending
+def test_each_grade_is_that_students_or_says_why_not(network: Network, seed: int) -> None:
+    result = run_people(network, seed, Term)
+    assert not result.breach, str(result)
+
+
+def test_term_under_the_rules_of_release_0_6_0_loses_a_grade(network: Network) -> None:
+    assert "should have" in run_people(network, 7, partial(Term, host_grades=False)).breach

@@ -9,6 +9,7 @@ from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest,
 from zarathustra.relaying.relayer_releases import NEWEST
 
 PROTOCOL: Final = NEWEST.protocol
+MAX_DEADLINE_MARGIN_SECONDS: Final = 3_600
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,11 @@ class RelayerInfo:
     protocol: int = 1
     is_ready: bool = True  # False while its RPC node or evaluator fails, so that it could not claim a prize
     deadline_margin_seconds: int = 60  # it takes no entries this close to a deadline; 0.6.0 does not report it
+
+    @property
+    def deadline_margin(self) -> int:
+        """`deadline_margin_seconds` within limits, so that a hostile relayer cannot make a competition look closed."""
+        return min(max(self.deadline_margin_seconds, 0), MAX_DEADLINE_MARGIN_SECONDS)
 
 
 @dataclass(frozen=True)

@@ -464,11 +464,9 @@ def _describe_counting(brief: Brief) -> str:
 
 
 def _write_deadline(brief: Brief) -> str:
-    return (
-        format_date(brief.deadline - brief.deadline_margin)
-        if brief.deadline
-        else "a date that the host has not set yet"
-    )
+    if not brief.deadline:
+        return "a date that the host has not set yet"
+    return format_date(brief.deadline - brief.deadline_margin)
 
 
 def write_invitation(

@@ -36,6 +36,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.cli.main import cli
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
@@ -368,7 +369,11 @@ async def test_students_on_a_shared_computer_submit_only_as_themselves(network, 
         return [key for key, account in accounts.items() if (await fetch_choice(key[1], account)).sequence]
 
     joined = await run(f"account join {links['Ada', 1]}")
-    assert ("signed in as Ada" in joined, "the host can read your entry" in joined) == (True, True)
+    assert ("signed in as Ada" in joined, "the host can read each entry" in joined) == (True, True)
+    closing = format_date((await network.contest.fetch()).deadline - 60)
+    assert f"submit before {closing}" in joined
+    assert f"Submit before {closing}" in network.read_brief()
+    assert f"entries close {closing}" in await run("project show 1")
     await run(f"account join {links['Ada', 2]}")
     assert "no private entries" in await run("submission submit 1 good.txt --private", 1)
     assert await list_entered() == []

@@ -27,6 +27,7 @@ from zarathustra.cli.output import WIDTH
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
+from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
@@ -107,7 +108,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     if as_json:
         echo_json(add_values({**vars(found), "claims": claims, "luck": luck or None}, measure))
     elif found.competition:
-        _show_competition(found, found.competition, measure, claims, luck)
+        _show_competition(network, found, found.competition, measure, claims, luck)
     else:
         periods = read(network, lambda reader: _describe_periods(reader, found))
         details = read(network, lambda reader: _describe_continuous(reader, found, measure))
@@ -118,11 +119,16 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
 
 
 def _show_competition(
-    found: Listing, competition: Competition, measure: "Measure", claims: list[Claim], luck: str
+    network: Network, found: Listing, competition: Competition, measure: "Measure", claims: list[Claim], luck: str
 ) -> None:
     from zarathustra.cli.owner.competition_view import describe_competition, list_claims, list_submissions
+    from zarathustra.sdk.competitions.host.extending import describe_last_moment
 
-    _echo_project(found, describe_competition(found, competition, measure, luck))
+    rows = describe_competition(found, competition, measure, luck)
+    if competition.phase is Phase.REGISTRATION and network.relayers and get_ruleset(competition).allows_relayers:
+        closing = asyncio.run(describe_last_moment(network, competition))
+        rows = {"competition": rows["competition"], "entries close": closing} | rows
+    _echo_project(found, rows)
     for names, table in (list_claims(claims, measure), list_submissions(found, measure)):
         if table:
             click.echo()

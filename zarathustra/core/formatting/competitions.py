@@ -9,6 +9,7 @@ from typing import Final
 
 from zarathustra.core.competition import Competition, Ending, Phase, Stage
 from zarathustra.core.competition.rulesets import get_ruleset
+from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId, SubmissionIndex
 
@@ -16,8 +17,6 @@ OWNER_CAVEAT: Final = (
     "The host knows the test rows, and could enter and win, or call the competition off. The entrants' work would "
     "then be wasted, but their entries would stay private."
 )
-
-HOST_GRADES: Final = "After the deadline, the host can read your entry that counts, and grades it."
 
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
     {
@@ -234,8 +233,8 @@ def explain_graded_entry(project_id: ProjectId, *, is_held: bool) -> str:
     """Return the status of a registered entry in a class whose host grades the entries."""
     if is_held:
         return (
-            f"Your entry is stored in project {project_id}. {HOST_GRADES} You do not have to come back, as long as the "
-            "server keeps your entry."
+            f"Your entry is stored in project {project_id}. {HOST_GRADES_RULE} You do not have to come back, as long "
+            "as the server keeps running."
         )
     return (
         f"Your entry is registered in project {project_id}, but no relayer confirms that it has it, so the host may be "

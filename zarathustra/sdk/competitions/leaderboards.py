@@ -189,9 +189,8 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
     terms = await fetch_prize_terms(reader, project_id)
     convert = partial(to_value, terms.measure)
     # One relayer may have missed a revocation that another has.
-    revoked = (
-        await fetch_revoked_accounts(reader, project_id) if competition.is_by_invitation and relayers[1:] else set()
-    )
+    may_miss_revocations = competition.is_by_invitation and len(relayers) > 1
+    revoked = await fetch_revoked_accounts(reader, project_id) if may_miss_revocations else set()
     if board is not None:
         kept = rank_board(row for row in board.rows if row.account not in revoked) if revoked else board.rows
         board = replace(board, rows=tuple(PublicRow(**vars(row), value=convert(row.score)) for row in kept))

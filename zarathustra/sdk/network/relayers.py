@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
@@ -14,8 +14,6 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 
 T = TypeVar("T")
-
-MAX_DEADLINE_MARGIN_SECONDS: Final = 3_600  # a hostile relayer must not make a competition look closed
 
 
 def list_relayers(network: Network, *, first: str = "") -> list[RelayerClient]:
@@ -74,8 +72,7 @@ async def fetch_deadline_margin(network: Network) -> int:
     """Return how many seconds before a competition's deadline the first relayer stops taking entries."""
     infos, _errors = await ask_relayers(list_relayers(network), RelayerClient.fetch_info)
     assumed = RelayerInfo.deadline_margin_seconds if network.relayers else 0
-    margin = max((info.deadline_margin_seconds for info in infos), default=assumed)
-    return min(max(margin, 0), MAX_DEADLINE_MARGIN_SECONDS)
+    return max((info.deadline_margin for info in infos), default=assumed)
 
 
 async def find_leaderboard_host(network: Network, project_id: ProjectId) -> RelayerClient:

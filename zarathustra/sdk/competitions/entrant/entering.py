@@ -222,9 +222,7 @@ class Entrant:
         position, competition, preferences = entries.position, entries.competition, self._relay.preferences
         if not entries.has_prize:
             return await self._find_class_position(entries)
-        is_left = competition.is_released and (
-            preferences.is_free or preferences.has_left
-        )  # a relayer may have had the model
+        is_left = competition.is_released and preferences.uses_relayers  # a relayer may have had the model
         if position.stage is Stage.MISSED and (is_left or self._models.has_test_set(competition)):
             with suppress(Invalid):  # the test set is unusable
                 return await self._explain_missing_claim(entries)
@@ -268,10 +266,7 @@ class Entrant:
         if best is None:
             return entries.position
         stages = {Stage.CLAIMABLE: Stage.MISSED, Stage.STANDING_BY: Stage.OUTRANKED}
-        preferences = self._relay.preferences
-        if (preferences.is_free or preferences.has_left) and entries.has_better_claim(
-            best
-        ):  # relayers bond only their best
+        if self._relay.preferences.uses_relayers and entries.has_better_claim(best):  # relayers bond only their best
             stages[Stage.CLAIMABLE] = Stage.OUTRANKED
         return replace(best, stage=stages.get(best.stage, best.stage))
 

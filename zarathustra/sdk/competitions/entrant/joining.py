@@ -8,7 +8,7 @@ from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Admission
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.competitions import HOST_GRADES
+from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
@@ -53,7 +53,7 @@ async def describe_sign_in(client: Client, project_id: ProjectId, name: str) -> 
     deadline = competition.deadline - await fetch_deadline_margin(client.reader.network)
     notices = [_build_sign_in_notice(client.address, name), Notice("submit before", format_date(deadline))]
     if await is_graded_by_host(client.reader, project_id):
-        notices.append(Notice("grading", HOST_GRADES))
+        notices.append(Notice("grading", HOST_GRADES_RULE))
     return notices
 
 

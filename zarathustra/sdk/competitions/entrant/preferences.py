@@ -77,6 +77,11 @@ class Preferences:
         """Whether relayers should have any model before the release."""
         return bool(self.left or self.encrypted)
 
+    @property
+    def uses_relayers(self) -> bool:
+        """Whether relayers pay for the account, or should have any of its models."""
+        return self.is_free or self.has_left
+
     def trusts(self, url: str, ticket: Ticket) -> bool:
         """Return whether a relayer may have a model unencrypted before the deadline."""
         return url == self.url and ticket.commitment in self.left

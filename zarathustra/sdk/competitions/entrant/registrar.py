@@ -371,11 +371,9 @@ class Registrar:
 
     async def _list_relayers(self) -> list[RelayerClient]:
         preferences = self._file.load()
-        return (
-            await list_relayers_of(self._reader.network, self._project_id, first=preferences.url)
-            if preferences.is_free
-            else []
-        )
+        if not preferences.is_free:
+            return []
+        return await list_relayers_of(self._reader.network, self._project_id, first=preferences.url)
 
     def _remember(self, url: str) -> None:
         if not self._file.load().left:  # the entrant has trusted only that relayer with its unencrypted models

@@ -310,10 +310,9 @@ async def leave_models(
     entries = await fetch_entries(reader, project_id, client.address, list_tickets(client, folder, project_id))
     if not preferences.has_left or submitted not in (None, *entries.registered):
         return ()
+    leaver = Leaver(client, LocalModels(reader, folder, project_id), preferences, entries, notify)
     try:
-        holders = await Leaver(client, LocalModels(reader, folder, project_id), preferences, entries, notify).leave(
-            submitted
-        )
+        holders = await leaver.leave(submitted)
     except ZarathustraError as error:
         error.add_note(
             "Your entry is registered, but no relayer has it. Run this again, or come back after the deadline for "

@@ -391,13 +391,13 @@ async def test_students_on_a_shared_computer_submit_only_as_themselves(network, 
     await asyncio.to_thread(join, links["Ben", 1])
     for command in "submit 1 good.txt", "submit 2 good.txt", "choose 2 --default":
         assert "may be somebody else's" in await run(f"submission {command}", 1)
-    for handle in adas_notebook, Zarathustra.from_profile().project(2):
-        with pytest.raises(Invalid, match="may be somebody else's"):
-            await asyncio.to_thread(handle.submit, "good.txt")
+    with pytest.raises(Invalid, match="may be somebody else's"):
+        await asyncio.to_thread(Zarathustra.from_profile().project(2).submit, "good.txt")
+    await asyncio.to_thread(adas_notebook.submit, "good.txt")  # a script may hold several students' handles
     await run(f"account join {links['Ben', 1]}")
     assert "you are not signed in" in await run("submission submit 2 good.txt", 1)
     assert "signed in as Ben" in await run("submission submit 1 good.txt")
-    assert await list_entered() == [("Ada", 1), ("Ben", 1)]
+    assert await list_entered() == [("Ada", 1), ("Ben", 1), ("Ada", 2)]
     profile = joined.partition("with the profile ")[2].split()[0]
     assert "signed in as Ada" in await run(f"--profile {profile} submission choose 1")
 

@@ -260,8 +260,8 @@ def connect(url: str, *, secret: str | PathLike[str] | None = None, private: boo
 def join(link: str, *, private: bool = False) -> ProjectHandle:
     """Open a class with your join link. The link is your account, so keep it out of a notebook that you share.
 
-    This logs the student's name if the link has one. The handle then submits only until somebody else's link is opened
-    on this computer.
+    This logs the student's name if the link has one. The handle always submits as that student, but the command line
+    signs every other student out.
 
     Args:
         link: The link that the host has sent you.
@@ -278,7 +278,6 @@ def join(link: str, *, private: bool = False) -> ProjectHandle:
     account = connect(website, secret=format_secret(code.key), private=private)
     account.act(lambda client, tickets: open_join_link(client, tickets, code))
     finish_sign_in(account.settings.deployment.chain_id, code, name)
-    account._is_named_link = bool(name)
     for notice in account.act(lambda client, _tickets: describe_sign_in(client, code.project_id, name)):
         log_notice(notice)
     return account.project(code.project_id)

@@ -48,7 +48,6 @@ class Connection:
         self._key: EcdsaSecretKey | None = None
         self._profile_name: str | None = None
         self._network_file: NetworkFile | None = None
-        self._is_named_link = False
 
     @property
     def has_key(self) -> bool:
@@ -58,8 +57,6 @@ class Connection:
     @property
     def is_account_explicit(self) -> bool:
         """Whether the caller has named this account, so that another student's join link does not sign it out."""
-        if self._is_named_link:
-            return False
         is_from_profile = self._door is None and self._profile.key_file is not None
         return not is_from_profile or has_switched_profile(self._profile_name)
 

@@ -157,8 +157,9 @@ def check_labels(artefacts: Artefacts, model: bytes, *, has_fitted_table: bool =
     is_useless = score <= constant or not np.ptp(outputs, axis=0).any()
     with np.errstate(all="ignore"):
         readings = list(_list_readings(rows, model, outputs, preprocessing))
-    problem = _find_problem(rows, measure, readings, score, constant if is_useless else None)
-    suspicion = _suspect_edits(rows, model, preprocessing, work) if problem in ("", USELESS) else ""
+    misreading = _find_misreading(rows, measure, readings, score, constant if is_useless else None)
+    problem = misreading or (USELESS if is_useless else "")
+    suspicion = "" if misreading else _suspect_edits(rows, model, preprocessing, work)
     doubts = [f"{suspicion}. {advise_on_edits(has_fitted_table=has_fitted_table)}"] if suspicion else []
     doubts += [HARD_LABELS] if _predicts_hard_labels(rows, outputs) else []
     return LabelCheck(measure, len(outputs), score, baseline, constant, problem, ". Also, ".join(doubts))
@@ -207,10 +208,10 @@ def _load_rows(artefacts: Artefacts) -> LabelledRows | None:
     return None
 
 
-def _find_problem(
+def _find_misreading(
     rows: LabelledRows, measure: Measure, readings: Sequence[Reading], score: Micro, constant: Micro | None
 ) -> str:
-    """Explain what is wrong with a model. `constant` is the constant's score if the model does not beat it."""
+    """Name a better reading of the outputs, if any. `constant` is the constant's score if the model is no better."""
     distance, chance = (measure.best or 0) - score, 2 / len(rows.targets) ** 0.5
     if constant is None:
         needed = [score + (one.min_share + chance) * distance for one in readings]
@@ -220,7 +221,7 @@ def _find_problem(
     if better := [pair for pair, least in zip(scored, needed, strict=True) if pair[0] > least]:
         found, cause = max(better, key=lambda pair: pair[0])
         return f"the model would reach {measure.format_score(found)} if {cause}"
-    return "" if constant is None else USELESS
+    return ""
 
 
 def _list_constants(rows: LabelledRows, shape: tuple[int, ...]) -> Iterator[Array]:

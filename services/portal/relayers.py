@@ -241,8 +241,8 @@ class Relayers:
         by_url = {one.public_url: one for one in self._relayers}
         async with self._database.write() as connection:
             await connection.execute(delete(relayed).where(relayed.c.relayer.not_in(by_url)))
-            is_text = relayed.c.path.in_((NAMES_PATH, CLASS_NAMES_PATH, TEAMS_PATH))
-            is_text |= relayed.c.path.like(CODE_PATH.format("%"))
+            is_name = relayed.c.path.in_((NAMES_PATH, CLASS_NAMES_PATH, TEAMS_PATH))
+            is_text = is_name | relayed.c.path.like(CODE_PATH.format("%"))
             for row in await connection.execute(select(relayed).where(is_text)):
                 by_url[row.relayer].texts[row.path] = msgspec.msgpack.decode(row.document, type=dict[str, str])
         self._announce()

@@ -80,6 +80,7 @@ async def _load_board(
         "is_final": is_final,
         "board": board,
         "rows": paginate(rows, part),
+        "scores": {baseline, *(row.score for row in rows)},  # of all pages, which get the same decimals
         "entrants": len(rows),
         "baseline": baseline,
         "baseline_at": None if ahead is None else ahead - get_offset(part),

@@ -36,7 +36,7 @@ function readCode(link) {
   try {
     parseJoinCode(code);
   } catch (cause) {
-    throw new Error(DAMAGED, { cause });
+    throw new Error(`${DAMAGED} ${cause.message}`, { cause });
   }
   return code;
 }

@@ -141,7 +141,7 @@ async def test_browser_validates_files_and_computes_cids_as_operators_do(tmp_pat
     async with open_site(tmp_path, chain) as site, open_tab() as tab:
         await site.wait_for("/v1/projects", '"project_id":1')
         await tab.goto(f"{site.url}/projects/1/enter")
-        script = await tab.evaluate_handle("import(document.querySelector('script[type=module]').src)")
+        script = await tab.evaluate_handle("import(document.querySelector('script[src*=wallet]').src)")
         for file in files:
             judged = await script.evaluate(JUDGE, [b64encode(file.content).decode(), shapes])
             assert judged == file.is_taken, file.content[:200]

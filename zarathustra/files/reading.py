@@ -17,6 +17,7 @@ WHOLE_MODELS: Final = {
     rb'.{8}\{"__metadata__":\{"graph":': "a model file for an open-architecture project",
 }
 # Magic bytes of files that users often pass by mistake, with a description for the error message.
+_DELIMITED_LINE = rb"[^\0]{0,400}[,;\t|][^\0]{0,400}[\n\r]"
 OTHER_FILES: Final = (
     *WHOLE_MODELS.items(),
     (rb"version https://git-lfs", "a Git LFS pointer: run `git lfs pull`"),
@@ -33,7 +34,7 @@ OTHER_FILES: Final = (
     (rb"%PDF", "a PDF document"),
     (rb"\xd0\xcf\x11\xe0", "an old Excel or Word file"),
     (rb"\s*[\[{]", "a JSON file"),
-    (rb"[^\0]{0,400}[,;\t|][^\0]{0,400}[\n\r]", "a text, such as a CSV table"),
+    (_DELIMITED_LINE, "a text, such as a CSV table"),
 )
 
 
@@ -69,10 +70,11 @@ def _suggest_similar_file(path: Path) -> str:
     return f"; did you mean {near[0]!r}?" if near else ""
 
 
-def describe_content(content: bytes) -> str:
+def describe_content(content: bytes, *, is_binary: bool = False) -> str:
     """Guess a file's type from its first bytes, and describe it for an error message."""
     if not content.strip(b"\0"):
         return "an empty file"
-    return next(
-        (name for begin, name in OTHER_FILES if re.match(begin, content, re.DOTALL)), "a file of another format"
-    )
+    for pattern, name in OTHER_FILES:
+        if re.match(pattern, content, re.DOTALL):
+            return "a binary file" if is_binary and pattern == _DELIMITED_LINE else name
+    return "a file of another format"

@@ -214,10 +214,11 @@ def build_measure(evaluator: Evaluator, preprocessing: Preprocessing | None, out
     ).in_target_unit(target.scale * output_scale)
 
 
-def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
+def describe_test_data(measure: Measure, *, is_gated: bool = False, may_stay_hidden: bool = False) -> str:
     """Describe the data that models are scored on, and whether contributors can see that data beforehand."""
     if measure.test_rows is not None:
-        return f"a hidden test set of {measure.test_rows:,} rows, which is released after the deadline"
+        release = "" if may_stay_hidden else ", which is released after the deadline"
+        return f"a hidden test set of {measure.test_rows:,} rows{release}"
     if is_gated:
         return "data that the project's gate supplies after each commit; the owner chose the gate"
     if measure.data_cid is None:

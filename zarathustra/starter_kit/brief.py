@@ -346,9 +346,10 @@ def _write_install(extra: str, brief: Brief) -> dict[str, str]:
 
 def _list_facts(brief: Brief) -> dict[str, str]:
     measure = brief.measure
+    test_data = measure and describe_test_data(measure, is_gated=brief.is_gated, may_stay_hidden=brief.host_grades)
     facts = {
         "metric": _describe_metric(measure) if measure else "see the evaluator",
-        "test data": describe_test_data(measure, is_gated=brief.is_gated) if measure else "see the evaluator",
+        "test data": test_data or "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
     }
     if brief.is_class:

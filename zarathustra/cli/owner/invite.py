@@ -18,7 +18,8 @@ from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.competitions.host import invitations
 from zarathustra.sdk.competitions.host.grading import GradingOptions, grade_class
-from zarathustra.sdk.competitions.host.rosters import Roster, load_roster
+from zarathustra.sdk.competitions.host.roster_rows import Roster
+from zarathustra.sdk.competitions.host.rosters import load_roster
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.system.atomic_files import PRIVATE

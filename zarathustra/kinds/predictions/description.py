@@ -19,7 +19,7 @@ PROMISE: Final = (
     "that, or check that the code is any good."
 )
 LOOKS_SHUFFLED: Final = (
-    "These predictions score no better on the public rows than they do in a random order. Check that each one is "
+    "These predictions are not clearly better on the public rows than in a random order. Check that each one is "
     "beside its own id, and that it refers to the right class."
 )
 HARD_LABELS: Final = (

@@ -130,7 +130,9 @@ class LocalProject:
     @property
     def test_data(self) -> str:
         """A description of the data that models are scored on."""
-        return describe_test_data(self.measure, is_gated=self.terms.gate != ZERO_ADDRESS)
+        return describe_test_data(
+            self.measure, is_gated=self.terms.gate != ZERO_ADDRESS, may_stay_hidden=self.terms.is_class
+        )
 
 
 async def publish_folder(

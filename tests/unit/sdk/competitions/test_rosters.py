@@ -9,7 +9,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import escape_cell
 from zarathustra.sdk.competitions.host.roster_keys import ROW_NUMBERS, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import load_record
-from zarathustra.sdk.competitions.host.rosters import Person, find_person, load_roster, parse_roster
+from zarathustra.sdk.competitions.host.roster_rows import Person, parse_roster
+from zarathustra.sdk.competitions.host.rosters import find_person, load_roster
 
 ZOE = Person("Zoë Lee", "007", "zoe@example.org")
 

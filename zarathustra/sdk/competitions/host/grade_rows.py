@@ -11,7 +11,7 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import History
 from zarathustra.sdk.competitions.host.invitations import Issuer
 from zarathustra.sdk.competitions.host.roster_records import identify_name
-from zarathustra.sdk.competitions.host.rosters import Person
+from zarathustra.sdk.competitions.host.roster_rows import Person
 from zarathustra.sdk.competitions.leaderboards import Leaderboards
 from zarathustra.sdk.competitions.revocations import fetch_revoked_accounts
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers

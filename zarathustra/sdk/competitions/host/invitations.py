@@ -16,7 +16,8 @@ from zarathustra.formats.preprocessing import fold_text
 from zarathustra.relaying.client import RelayerClient, Sign
 from zarathustra.sdk.competitions.host.roster_keys import assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import RosterRecord, load_record
-from zarathustra.sdk.competitions.host.rosters import People, Person, Roster, find_person, load_roster
+from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
+from zarathustra.sdk.competitions.host.rosters import People, find_person, load_roster
 from zarathustra.sdk.competitions.revocations import fetch_revoked_codes
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network

@@ -9,8 +9,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
+from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, normalize_heading
-from zarathustra.sdk.competitions.host.rosters import Person, Roster
 
 FULL_NAME: Final = "full name"  # stands for a column, because a name can be spread over two
 ROW_NUMBERS: Final = "The keys look like row numbers. If a student's number changes, the grade goes to somebody else."

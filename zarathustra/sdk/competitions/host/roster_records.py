@@ -14,8 +14,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.host.roster_rows import Person
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL
-from zarathustra.sdk.competitions.host.rosters import Person
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 
 FORMAT: Final = "roster-record/1"

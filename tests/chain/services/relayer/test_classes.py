@@ -99,7 +99,7 @@ async def test_grade_sheet_names_students_whose_entries_are_partly_scored_or_nev
         await running.work()
         grades = await fetch_grades(host, 1, ["Ada", "Al"], notify=notices.append)
         assert [(one.name, one.status) for one in grades] == [("Ada", "ranked"), ("Al", "not counted")]
-        assert (grades[1].entries, notices) == (1, [])
+        assert (grades[1].entries, [one.text[:25] for one in notices]) == (1, ["Al: The student submitted"])
 
         running.relayer.context.database.write("UPDATE models SET score = NULL WHERE commitment = ?", best.commitment)
         await fetch_grades(host, 1, ["Ada", "Al"], notify=notices.append)

@@ -59,6 +59,7 @@ def test_export_gives_one_person_for_each_student(text, encoding, expected):
         ("identifier,github_id,name\na@x.org,1,Al\nb@x.org,,", "'identifier'", "a@x.org b@x.org", "Al b@x.org"),
         ("identifier,github_id,name\nal,1,Al\nbo,,", "'identifier'", "al bo", "Al bo"),
         ("Name,Parent,Email\nAl,p@x.org,a@x.org", "'Email'", "a@x.org", "a@x.org"),
+        ("Name,Parent email,Student ID\nAl,p@x.org,77", "'Student ID'", "77", "77"),
         ("Nimi;Posti\nAl;a@x.org", "'Posti'", "a@x.org", "Al;a@x.org"),
         ("学号,姓名\n2021007,李明", "'学号'", "2021007", "2021007,李明"),
     ],
@@ -125,16 +126,47 @@ def test_workbook_gives_the_keys_of_its_csv_export():
     assert "'Section B' is left out" in keyed.warnings[0]
 
 
-def test_later_export_is_checked_against_the_one_that_was_invited(tmp_path, monkeypatch):
+@pytest.fixture
+def invite(tmp_path, monkeypatch):
+    """Return a function that records a roster as `invite` does, and returns the record."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-    load_record(1, 3, b"seal").save(read("Name,Student ID\nBo Li,401\nCy Ng,402").people)
-    record = load_record(1, 3, b"seal")
+
+    def save(text, **options):
+        keyed = read(text, record=(record := load_record(1, 3, b"seal")), **options)
+        record.save(keyed.people, keyed.column)
+        return load_record(1, 3, b"seal")
+
+    return save
+
+
+def test_lab_partners_addresses_are_never_taken_for_the_key(invite):
+    rows = "\nAl,b@x.org,a@x.org\nBo,a@x.org,b@x.org"
+    record = invite("Name,With,Email" + rows)
+    assert list_keys(read("Name,With,Email" + rows, record=record)) == ["a@x.org", "b@x.org"]
+    with pytest.raises(Invalid, match="under 'With' and 'Login'"):
+        read("Name,With,Login" + rows, record=record)
+    with pytest.raises(Invalid, match="was Bo when you invited"):
+        record.check(read("Name,With,Email" + rows, column="With").people)
+
+
+def test_sections_keep_the_key_column_and_a_shared_name_gets_a_warning(invite):
+    first, second = "Name,Student ID\nAl,71\nBo,93", "Name,Student ID\nAl,55\nCy,87"
+    record = invite(first, column="Name")
+    assert "namesake" in record.check(read(second, record=record).people)[0]
+    assert list_keys(read(first, record=invite(second))) == ["Al", "Bo"]
+
+
+def test_later_export_is_checked_against_the_one_that_was_invited(invite):
+    invite("Name,Student ID\nBo Li,401\nCy Ng,402")
+    record = invite("Name,Student ID\nBo Wu,401")
 
     def check(text):
-        return " ".join(record.check(read(text, last_keys=record.last_keys).people))
+        return " ".join(record.check(read(text, record=record).people))
 
     wider = 'Student,Number,Email\n"Ng, Cy",402,c@x.org\nAl Wu,977,a@x.org'
-    assert (list_keys(read(wider, last_keys=record.last_keys)), check(wider)) == (["402", "977"], "")
+    assert (list_keys(read(wider, record=record)), check(wider)) == (["402", "977"], "")
+    with pytest.raises(Invalid, match="'402' was Cy Ng when you invited, and is now Di Ito"):
+        check("Name,Student ID\nBo Li,401\nDi Ito,402")
     assert "was Bo Li when you invited, and is now Bo Wu" in check("Name,Student ID\nBo Wu,401")
     assert "was invited as '401', and is now listed as '555'" in check("Name,Student ID\nBo Li,555")
     with pytest.raises(Invalid, match="'401' was Bo Li when you invited, and is now Al Wu"):

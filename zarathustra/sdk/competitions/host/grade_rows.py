@@ -71,9 +71,10 @@ async def start_rows(issuer: Issuer, people: Sequence[Person], boards: Leaderboa
     absent = [(one, await _start_row(issuer, one, entrants)) for one in issuer.record.list_absent(people)]
     former = {row.account: one for one, row in absent if row.account}
     unknown = sorted(set(map(format_address, entrants)) - {row.account for row in rows} - former.keys())
+    former_accounts = {identify_name(one.name): account for account, one in former.items()}
     for index, row in enumerate(rows):
-        if any(identify_name(one.name) == identify_name(row.name) for one in former.values()):
-            rows[index] = add_note(row, "A row without a name has the entry that this name made with an earlier link.")
+        if earlier := former_accounts.get(identify_name(row.name)):
+            rows[index] = add_note(row, f"A student of this name used an earlier link: see the row of {earlier}.")
         elif unknown and not row.account:
             rows[index] = add_note(row, "If this student's key has changed, a row without a name may have the entry.")
     notes = {account: f"Invited as {one.name} ({one.key}), but not in this roster." for account, one in former.items()}

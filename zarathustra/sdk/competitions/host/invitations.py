@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Digest, ProjectId
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.relaying.client import RelayerClient, Sign
-from zarathustra.sdk.competitions.host.roster_keys import assign_earlier_keys, assign_keys
+from zarathustra.sdk.competitions.host.roster_keys import KeyedRoster, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import RosterRecord, load_record
 from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
 from zarathustra.sdk.competitions.host.rosters import People, find_person, load_roster
@@ -72,17 +72,17 @@ async def invite(
     issuer = await open_issuer(client, project_id, notify)
     if website and not issuer.is_class:
         raise Invalid(Reason.BAD_ARGUMENT, "a competition with a prize has no join links, as you would know every key")
-    listed = issuer.identify(roster, key)
+    keyed = issuer.identify(roster, key)
     if replace is not None:
-        await issuer.replace(find_person(listed, replace))
+        await issuer.replace(find_person(keyed.people, replace))
     invitations = []
-    for one in listed:
+    for one in keyed.people:
         code = await issuer.fetch_current(one)
         account = await client.reader.holdout.fetch_code_account(project_id, code.address)
         address = format_address(account) if account else None
         link = code.to_link(site, one.name if issuer.host_grades else "") if site and issuer.is_class else ""
         invitations.append(Invitation(one.name, code.encode(), address, link, one.id, one.email))
-    issuer.remember(listed)
+    issuer.remember(keyed)
     await issuer.share_revocations()
     return invitations
 
@@ -106,10 +106,10 @@ class Issuer:
     revoked: set[Address] = field(default_factory=set)
     known: dict[str, set[Address]] = field(default_factory=dict)  # the revoked codes at each relayer
 
-    def identify(self, roster: Roster, column: str | None) -> Sequence[Person]:
+    def identify(self, roster: Roster, column: str | None) -> KeyedRoster:
         """Give each person a key, and tell the host how. Raises Invalid if a link or a grade could go astray."""
         if self.host_grades:
-            keyed = assign_keys(roster, column=column, last_keys=self.record.last_keys)
+            keyed = assign_keys(roster, column=column, record=self.record)
         elif column is None:
             keyed = assign_earlier_keys(roster)
         else:
@@ -119,11 +119,11 @@ class Issuer:
             self.notify(Notice("roster", keyed.rule))
         for text in (*keyed.warnings, *self.record.check(keyed.people)):
             self.notify(build_warning(text))
-        return keyed.people
+        return keyed
 
-    def remember(self, people: Sequence[Person]) -> None:
+    def remember(self, keyed: KeyedRoster) -> None:
         try:
-            self.record.save(people)
+            self.record.save(keyed.people, keyed.column)
         except OSError as error:
             why = f"{self.record.path} cannot be written ({error.strerror})"
             self.notify(build_warning(f"{why}, so a later roster cannot be checked against this one."))

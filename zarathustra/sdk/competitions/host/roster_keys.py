@@ -1,7 +1,7 @@
 """Chooses the column that identifies students. A join code follows from its value, which is the student's key."""
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -9,6 +9,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
+from zarathustra.sdk.competitions.host.roster_records import RosterRecord
 from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, normalize_heading
 
@@ -23,12 +24,13 @@ class KeyedRoster:
     people: Sequence[Person]
     rule: str
     warnings: Sequence[str]
+    column: str = ""
 
 
-def assign_keys(roster: Roster, *, column: str | None = None, last_keys: Collection[str] = ()) -> KeyedRoster:
-    """Take every key from one column: the given one, the one with the `last_keys` that were used, or the safest.
+def assign_keys(roster: Roster, *, column: str | None = None, record: RosterRecord | None = None) -> KeyedRoster:
+    """Take every key from one column: the given one, the one that the `record` was made with, or the safest.
 
-    Raises Invalid(BAD_ARGUMENT) if the choice is ambiguous, or if a key is missing or shared.
+    Raises Invalid(BAD_ARGUMENT) if several columns fit, or if a key is missing or shared.
     """
     if roster.table is None:
         if column is not None:
@@ -36,7 +38,7 @@ def assign_keys(roster: Roster, *, column: str | None = None, last_keys: Collect
         return assign_earlier_keys(roster)
     columns = _list_keys_by_column(roster.people, roster.table)
     if column is None:
-        column = _recognize_column(columns, last_keys) or _choose_column(roster.table, columns)
+        column = (record and _recognize_column(columns, record)) or _choose_column(roster.table, columns)
     else:
         column = _find_heading(columns, column)
     people = [
@@ -47,7 +49,8 @@ def assign_keys(roster: Roster, *, column: str | None = None, last_keys: Collect
         why = f"line {missing.line} of the roster ({missing.name or 'no name'}) has no usable value under {column!r}"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}: fill it in, delete the row, or {_suggest_columns(columns)}")
     rule = f"Students are identified by {_describe_column(column)}, so those values must not change."
-    return _finish(roster, people, rule, remedy=f"correct {_describe_column(column)}, or {_suggest_columns(columns)}")
+    remedy = f"correct {_describe_column(column)}, or {_suggest_columns(columns)}"
+    return replace(_finish(roster, people, rule, remedy=remedy), column=column)
 
 
 def assign_earlier_keys(roster: Roster) -> KeyedRoster:
@@ -76,11 +79,16 @@ def _list_keys_by_column(people: Sequence[Person], table: RosterTable) -> dict[s
     return columns
 
 
-def _recognize_column(columns: Mapping[str, Sequence[str]], last_keys: Collection[str]) -> str | None:
-    """Find the last key column by its values, because another export may have other headings, or more columns."""
-    matches = {name: len(set(map(fold_text, keys)).intersection(last_keys)) for name, keys in columns.items()}
-    best = max(matches, key=matches.__getitem__)
-    return best if matches[best] else None
+def _recognize_column(columns: Mapping[str, Sequence[str]], record: RosterRecord) -> str | None:
+    """Find the column that the host invited with: by its heading, or by its values if an export has renamed it."""
+    if record.column in columns:
+        return record.column
+    folded = {heading: tuple(map(fold_text, keys)) for heading, keys in columns.items()}
+    with_known_keys = [heading for heading, keys in folded.items() if record.names.keys() & keys]
+    if len({folded[heading] for heading in with_known_keys}) > 1:  # such as the students' and their lab partners'
+        why = f"the roster has values that you invited with under {' and '.join(map(repr, with_known_keys))}"
+        raise Invalid(Reason.BAD_ARGUMENT, f"{why}: {_suggest_columns(columns)}")
+    return next(iter(with_known_keys), None)
 
 
 def _choose_column(table: RosterTable, columns: Mapping[str, Sequence[str]]) -> str:

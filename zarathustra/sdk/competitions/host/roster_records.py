@@ -4,7 +4,7 @@ Join codes do not depend on this file, so the host can also invite and grade on 
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -23,11 +23,11 @@ FORMAT: Final = "roster-record/1"
 
 @dataclass(frozen=True)
 class RosterRecord:
-    """The name under which each key was invited, and the keys of the latest roster. All keys are case-folded."""
+    """The name under which each case-folded key was first invited, and the heading of the latest key column."""
 
     path: Path
     names: Mapping[str, str] = field(default_factory=dict)
-    last_keys: Sequence[str] = ()
+    column: str = ""
 
     def list_absent(self, people: Sequence[Person]) -> list[Person]:
         """Return those who were invited with a key that this roster lacks."""
@@ -36,30 +36,43 @@ class RosterRecord:
 
     def check(self, people: Sequence[Person]) -> list[str]:
         """Return a warning for each changed name or key. Raises Invalid if a key has moved to another student."""
-        recorded = {identify_name(name) for name in self.names.values()}
-        listed = {identify_name(one.name) for one in people}
-        absent = {identify_name(one.name): one.key for one in self.list_absent(people)}
-        warnings = []
+        return [*self._check_names(people), *self._check_keys(people), *self._check_namesakes(people)]
+
+    def _check_names(self, people: Sequence[Person]) -> Iterator[str]:
+        recorded, listed = set(map(identify_name, self.names.values())), {identify_name(one.name) for one in people}
         for person in people:
-            key, name = fold_text(person.key), identify_name(person.name)
-            earlier = self.names.get(key)
-            if earlier is None and name in absent:
-                change = f"{person.name} was invited as {absent[name]!r}, and is now listed as {person.key!r}"
-                warnings.append(f"{change}, which has another link. Entries under the earlier link do not move.")
-            if earlier is None or identify_name(earlier) == name or key in map(fold_text, (earlier, person.name)):
+            earlier = self.names.get(fold_text(person.key), person.name)
+            before, now = identify_name(earlier), identify_name(person.name)
+            stand_ins = set(map(identify_name, (person.key, person.id, person.email)))  # shown for a row without a name
+            if before == now or stand_ins & {before, now}:
                 continue
             change = f"{person.key!r} was {earlier} when you invited, and is now {person.name}"
-            has_moved = identify_name(earlier) in listed or name in recorded
-            if has_moved and not EMAIL.fullmatch(key):  # a link belongs to the address that it was sent to
-                remedy = f"Restore the earlier values. If you have sent no links yet, delete {self.path} instead"
-                raise Invalid(Reason.BAD_ARGUMENT, f"{change}, who would get the wrong link and grade. {remedy}")
-            warnings.append(f"{change}. Both have the same link and grade, so check that they are one person.")
-        return warnings
+            has_moved = before in listed or now in recorded
+            is_reassigned_id = before.isdisjoint(now) and not EMAIL.fullmatch(person.key)
+            if has_moved or is_reassigned_id:
+                remedy = f"Restore the earlier values. If the new ones are right, delete {self.path}"
+                raise Invalid(Reason.BAD_ARGUMENT, f"{change}, who would get that link and grade. {remedy}")
+            yield f"{change}. Both have the same link and grade, so check that they are one person."
 
-    def save(self, people: Sequence[Person]) -> None:
-        """Add a roster's people to the file. Raises OSError."""
-        names = {fold_text(one.key): one.name for one in people}
-        document = {"format": FORMAT, "names": {**self.names, **names}, "lastKeys": list(names)}
+    def _check_keys(self, people: Sequence[Person]) -> Iterator[str]:
+        absent = {identify_name(one.name): one.key for one in self.list_absent(people)}
+        for person in people:
+            if fold_text(person.key) not in self.names and (earlier := absent.get(identify_name(person.name))):
+                change = f"{person.name} was invited as {earlier!r}, and is now listed as {person.key!r}"
+                yield f"{change}, which has another link. Entries under the earlier link do not move."
+
+    def _check_namesakes(self, people: Sequence[Person]) -> Iterator[str]:
+        """Warn if names are the keys, and the roster of what looks like another section repeats one."""
+        known = [one for one in people if fold_text(one.key) in self.names]
+        is_another_section = 2 * len(known) <= min(len(people), len(self.names))
+        for person in known if is_another_section else ():
+            if person.key == person.name and not (person.email or person.key == person.id):
+                yield f"You have invited {person.name} before. If that was a namesake, both share one link and grade."
+
+    def save(self, people: Sequence[Person], column: str) -> None:
+        """Add a roster's people to the file. A key keeps its first name, so that `grades` warns too. Raises OSError."""
+        names = {fold_text(one.key): one.name for one in people} | dict(self.names)
+        document = {"format": FORMAT, "column": column, "names": names}
         self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         replace_file(self.path, json.dumps(document, indent=2).encode(), mode=PRIVATE)
 
@@ -74,7 +87,7 @@ def load_record(chain_id: int, project_id: ProjectId, seal: bytes) -> RosterReco
     path = find_folder() / "rosters" / f"{chain_id}-{project_id}-{seal.hex()[:16]}.json"
     try:
         document = json.loads(path.read_bytes())
-        return RosterRecord(path, dict(document["names"]), list(document["lastKeys"]))
+        return RosterRecord(path, dict(document["names"]), str(document["column"]))
     except FileNotFoundError:
         return RosterRecord(path)
     except (OSError, ValueError, LookupError, TypeError) as error:

@@ -29,6 +29,7 @@ HEADINGS: Final = {
     "last": "lastname surname familyname nachname nom nomdefamille apellidos apellido cognome sobrenome achternaam "
     "efternamn efternavn etternavn sukunimi nazwisko фамилия",
 }
+OTHER_PEOPLE: Final = re.compile("parent|guardian|advis[eo]r|supervisor|tutor|teacher|instructor|partner|reviewer")
 KNOWN_HEADINGS: Final = frozenset(" ".join(HEADINGS.values()).split())
 
 Rows = list[tuple[int, list[str]]]  # each row's line number and cells
@@ -52,8 +53,9 @@ class RosterTable:
         return [one for one in found if self.list_values(one)]
 
     def find_email_columns(self) -> list[str]:
-        """Return the columns of e-mail addresses. One with a known heading rules out the others, such as a parent's."""
-        found = [one for one in self.headings if _is_usual(EMAIL.fullmatch, self.list_values(one))]
+        """Return the columns that may have the students' e-mail addresses. A known heading rules out the others."""
+        own = [one for one in self.headings if not OTHER_PEOPLE.search(normalize_heading(one))]
+        found = [one for one in own if _is_usual(EMAIL.fullmatch, self.list_values(one))]
         known = [one for one in self.find_columns("email") if any(map(EMAIL.fullmatch, self.list_values(one)))]
         return known[:1] or found
 

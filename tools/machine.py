@@ -34,7 +34,7 @@ def find_problems(root: Path, needs: Needs) -> Iterator[str]:
         yield problem
         return  # the remaining probes need Linux
     yield from _check_system(needs)
-    if needs.creates_venv and not (find_spec("venv") and find_spec("ensurepip")):
+    if needs.creates_venv and not (_has_module("venv") and _has_module("ensurepip")):
         packages = f"python3-venv, or python3.{sys.version_info[1]}-venv,"
         yield f"this Python cannot create a virtual environment. Install {packages} on Debian or Ubuntu"
     if (free := shutil.disk_usage(root).free / GB) < needs.disk_gb:
@@ -49,6 +49,11 @@ def has_openmp() -> bool:
     except OSError:
         return False
     return True
+
+
+def _has_module(name: str) -> bool:
+    spec = find_spec(name)
+    return spec is not None and spec.origin is not None  # a removed package can leave its empty folder behind
 
 
 def _check_system(needs: Needs) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Install everything the demo and the tests need, on a machine that has Python ≥ 3.11 and nothing else.
+"""Install everything the demo and the tests need, on a machine that has Python 3.11 or later and nothing else.
 
 Runs on the system's Python with the standard library only:
 

@@ -73,7 +73,7 @@ class BoardRows:
         key = project_id, account
         uploads, links, stored = (
             self._tables.leaderboards.list_uploads(*key),
-            self._counting.list_links(*key),
+            self._counting.map_predictions(*key),
             self._counting.list_stored(*key),
         )
         counting = {file for one, file in links.items() if stored.get(one, True) and (chosen is None or one in chosen)}

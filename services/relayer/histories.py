@@ -89,7 +89,8 @@ class Histories:
         scores = {one.commitment: one.public_score for one in models} | counting.list_scores(*key)
         finals = {one.commitment: one.score for one in models if not one.is_private}
         notes = self._tables.notes.list_requests(*key)
-        stored, picked, linked = counting.list_stored(*key), counting.list_picked(*key), counting.list_links(*key)
+        stored, picked = counting.list_stored(*key), counting.list_picked(*key)
+        linked = counting.map_predictions(*key)
         rows = [
             HistoryRow(
                 account, one, time, scores.get(one), finals.get(one), notes.get(one), stored.get(one), one in picked

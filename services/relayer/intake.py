@@ -165,13 +165,17 @@ class Intake:
         is_unchecked = known.is_encrypted and known.gain is None
         if is_unchecked and known.is_early == model.is_early:
             return False
+        self._apply_terms(model, known)
+        return True
+
+    def _apply_terms(self, model: Model, known: Model) -> None:
+        """Give a stored model a repeated upload's lower minimum gain, and its newer wish for privacy."""
         if model.min_gain < known.min_gain:
             self._models.update(known, min_gain=model.min_gain, signature=model.signature)
         is_newer = not model.sequence or model.sequence > known.sequence  # clients of 0.5.0 sign no sequence
         if is_newer and model.is_private is not None:
             self._models.update(known, is_private=model.is_private, sequence=max(model.sequence, known.sequence))
         self._mark_upgraded(model)
-        return True
 
     async def _renew(self, snapshot: Snapshot, model: Model) -> bool:
         """Apply an upload's terms if its very file is already stored, and return whether it is."""
@@ -179,7 +183,8 @@ class Intake:
         if known is None or known.problem or known.file != model.file:
             return False
         if not model.sequence:  # `work` is unsigned, and too little of it would void the entry
-            model = replace(model, work=model.work and known.work and max(model.work, known.work))
+            is_undeclared = 0 in (model.work, known.work)  # that counts as the ceiling, so it is the larger one
+            model = replace(model, work=0 if is_undeclared else max(model.work, known.work))
         model = replace(model, seconds=known.seconds)
         if model.work != known.work:
             content = self._database.read_file(known.project, known.file)

@@ -43,6 +43,16 @@ FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
         "project leaderboard NUMBER": "See the ranking and the winner.",
         "project predict NUMBER FILE": "Run the winner on new data.",
     },
+    "To teach a class": {
+        "project init FOLDER --data FILE --target COLUMN \\\n      --holdout 0.3 --deadline 30d --invited": (
+            "Make an assignment, and then publish it."
+        ),
+        "project invite NUMBER --names ROSTER": "Get a link for each student.",
+        "project grades NUMBER --names ROSTER": "Score the entries after the deadline.",
+    },
+    "To take part in a class": {
+        "account join LINK": "Sign in, and then submit as above. Or open the link in a browser."
+    },
 }
 
 

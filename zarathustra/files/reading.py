@@ -16,8 +16,8 @@ WHOLE_MODELS: Final = {
     rb"CBM1": "a CatBoost model",
     rb'.{8}\{"__metadata__":\{"graph":': "a model file for an open-architecture project",
 }
+_DELIMITED_LINE: Final = rb"[^\0]{0,400}[,;\t|][^\0]{0,400}[\n\r]"
 # Magic bytes of files that users often pass by mistake, with a description for the error message.
-_DELIMITED_LINE = rb"[^\0]{0,400}[,;\t|][^\0]{0,400}[\n\r]"
 OTHER_FILES: Final = (
     *WHOLE_MODELS.items(),
     (rb"version https://git-lfs", "a Git LFS pointer: run `git lfs pull`"),

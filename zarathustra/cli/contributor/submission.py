@@ -71,8 +71,8 @@ extensions_option = click.option(
     "--max-extensions",
     type=click.IntRange(min=0),
     help="If operators give no verdict, pay one fee each for at most this many more evaluations to stay first in the "
-    "queue. By default, as many as the bond would cover. In a competition, every six after the first six also "
-    "need a further bond, and the default is at most twelve.",
+    "queue. By default, as many as the bond would cover. In a competition, one bond covers six of them, so more "
+    "need further bonds, and the default is at most twelve.",
 )
 
 

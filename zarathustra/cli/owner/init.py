@@ -164,7 +164,7 @@ class MetricType(click.Choice[str]):
     "only ranked.",
 )
 @click.option(
-    "--entries", type=int, metavar="1|2", help="With --invited: the entries that count for each. By default 1."
+    "--entries", type=int, metavar="1|2", help="With --invited: how many of a person's entries count. By default 1."
 )
 @click.option(
     "--group",

@@ -28,7 +28,9 @@ from zarathustra.system.atomic_files import PRIVATE
 def roster_options(command: F) -> F:
     """Add --names and --count, which the command receives as `people`, and --key and --output."""
 
-    @click.option("--names", type=FILE, help="The roster: a CSV or Excel export, or one name per line. It stays here.")
+    @click.option(
+        "--names", type=FILE, help="The roster: a CSV or Excel export, or one name per line. It is never uploaded."
+    )
     @click.option("--count", type=int, help="Number the people from 1 to this instead. Raise it to add more.")
     @click.option(
         "--key",
@@ -92,7 +94,7 @@ def invite(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     type=(str, FILE),
     metavar="STUDENT FILE",
     multiple=True,
-    help="Score a file in the column late_score of this name, e-mail address or ID. Repeat it for several students.",
+    help="Score a late file, which changes no place. STUDENT is a name, e-mail address or ID. You can repeat this.",
 )
 @click.option("--test-set", type=FILE, help="The hidden test set. By default, the copy that `project publish` saved.")
 @click.option("--folder", type=FOLDER, help="The project's folder, in case the network no longer has its files.")

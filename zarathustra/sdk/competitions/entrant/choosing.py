@@ -78,7 +78,7 @@ class _Picker:
     async def pick(self, names: Sequence[str]) -> tuple[bytes, ...]:
         limit = self._competition.slots if self._competition.is_by_invitation else KEPT_PER_ACCOUNT
         if self._competition.phase is not Phase.REGISTRATION:
-            raise Invalid(Reason.WRONG_PHASE, "too late to choose: registration is closed")
+            raise Invalid(Reason.WRONG_PHASE, "too late to pick: registration is closed")
         if not self._reader.deployment.get_release(self._project_id).has_payer_claims:
             raise Invalid(Reason.EARLIER_CONTRACTS, "this market has no picks: submit an entry again to make it count")
         if len(picked := tuple(dict.fromkeys([await self._find(name) for name in names]))) > limit:

@@ -145,7 +145,8 @@ class Registrar:
     ) -> None:
         """Leave an entry with relayers before it is chosen, together with any other `wanted` ones.
 
-        Relayers of 0.5.0 take it only afterwards, so they stand in for one that fails only if no entry loses its slot.
+        Relayers of 0.5.0 accept an upload only after the choice. If the others fail, this relies on them only if a slot
+        is free, because an entry that is not stored must never replace one that is.
         """
         preferences = self._file.load()
         if ticket.parameters_cid not in preferences.encrypted:

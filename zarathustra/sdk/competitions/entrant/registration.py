@@ -211,7 +211,7 @@ class _EntrySteps:
     async def register(self, model: bytes) -> Ticket:
         async def send(ticket: Ticket) -> None:
             if self._competition.is_by_invitation:  # the entry must be stored before it takes another's slot
-                await self._decide_to_leave(ticket)
+                await self._prepare_upload(ticket)
             await self._registrar.register(ticket)
 
         ticket = await _register(self._client, self._tickets, self._project_id, model, send, self._notify)
@@ -239,7 +239,7 @@ class _EntrySteps:
 
     async def leave_with_relayers(self, ticket: Ticket) -> tuple[str, ...]:
         """Upload the entry if relayers should have it before the release, and return their URLs."""
-        if self._competition.is_released or not await self._decide_to_leave(ticket):
+        if self._competition.is_released or not await self._prepare_upload(ticket):
             return ()
         unsent = None if ticket in self._registrar.stored else ticket
         return await leave_models(self._client, self._tickets, self._project_id, self._notify, unsent)
@@ -274,7 +274,7 @@ class _EntrySteps:
             counts=bool(self._facts.get("counts", True)),
         )
 
-    async def _decide_to_leave(self, ticket: Ticket) -> bool:
+    async def _prepare_upload(self, ticket: Ticket) -> bool:
         """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""
         preferences = self._file.load()
         if ticket.parameters_cid in preferences.encrypted:
@@ -352,7 +352,7 @@ async def _save_preferences(
         should_leave = True
     else:
         could_replace_left_entry = competition.is_by_invitation and is_served and options.is_free is not False
-        should_leave = could_replace_left_entry and await _has_left_elsewhere(client, project_id)
+        should_leave = could_replace_left_entry and await _has_uploaded_elsewhere(client, project_id)
     is_encrypted = should_leave and await _can_encrypt(client, project_id)
     file.update(
         is_free=is_free,
@@ -367,7 +367,7 @@ async def _save_preferences(
             await save_rule(reader, file, project_id)
 
 
-async def _has_left_elsewhere(client: Client, project_id: ProjectId) -> bool:
+async def _has_uploaded_elsewhere(client: Client, project_id: ProjectId) -> bool:
     """Return whether the relayers that would get an entry all have the account's wallet and an earlier entry.
 
     The owner's relayer could read the entry, so its word never replaces the entrant's consent.

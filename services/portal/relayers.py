@@ -69,7 +69,6 @@ MAX_HISTORY_ROWS: Final = 30_000
 MAX_NAMES: Final = 30_000  # of each relayer
 MAX_COUNT: Final = 2**40  # of uploads, rows and seconds
 MAX_LINKS: Final = 100  # to code, from the top of a ranking; only the winner's is shown
-MAX_DEADLINE_MARGIN_SECONDS: Final = 3_600  # a relayer must not make a competition look closed
 NAMES_PATH: Final = "names"
 CLASS_NAMES_PATH: Final = "names/classes"
 TEAMS_PATH: Final = "teams"
@@ -267,7 +266,7 @@ class Relayers:
         """Copy the names, and the competitions whose turn it is. Raises Retry or Invalid if the relayer fails."""
         info = await relayer.client.fetch_info()
         relayer.account = info.address if info.is_ready else None
-        relayer.deadline_margin = min(max(info.deadline_margin_seconds, 0), MAX_DEADLINE_MARGIN_SECONDS)
+        relayer.deadline_margin = info.deadline_margin
         relayer.projects, digests = frozenset(info.projects), Digests(relayer.client.deployment, info.address)
         query = select_projects().where(projects.c.host.is_not(None)).order_by(projects.c.project_id.desc())
         async with self._database.read() as connection:

@@ -343,7 +343,7 @@ def _build_missing_option_error(context: click.Context, parameter: click.Paramet
     if parameter.name != "network":
         return click.UsageError(f"You have no account yet. Run `zarathustra config init`. {alternative}", context)
     return click.UsageError(
-        "No network is set up yet. In a class, run `zarathustra account join LINK`. Otherwise, run "
+        'No network is set up yet. In a class, run `zarathustra account join "LINK"`. Otherwise, run '
         f"`zarathustra config init` with --network and the website's URL. {alternative}",
         context,
     )

@@ -51,7 +51,7 @@ FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
         "project grades NUMBER --names ROSTER": "Score the entries after the deadline.",
     },
     "To take part in a class": {
-        "account join LINK": "Sign in, and then submit as above. Or open the link in a browser."
+        'account join "LINK"': "Sign in, and then submit as above. Or open the link in a browser."
     },
 }
 

@@ -24,7 +24,7 @@ from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.join_codes import JoinCode, parse_join_code, sign_admission, validate_admission
 
-OPEN_LINK: Final = "first run `zarathustra account join LINK`, or `zarathustra.join(LINK)` in Python"
+OPEN_LINK: Final = 'first run `zarathustra account join "LINK"`, or `zarathustra.join(LINK)` in Python'
 SIGNED_OUT: Final = (
     "another join link has been opened on this computer, so this account may be somebody else's. With your own link "
     f"to this class, {OPEN_LINK}"

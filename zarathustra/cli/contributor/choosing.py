@@ -7,7 +7,6 @@ import click
 from zarathustra.cli.context import ID, Account, Steps, echo_json, echo_table, is_account_explicit, signing_options
 from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import tickets_option
-from zarathustra.cli.renamed import old_flag
 from zarathustra.cli.running import act
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
@@ -20,8 +19,9 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 @click.command()
 @click.argument("project_id", type=ID)
 @click.argument("entries", nargs=-1)
-@click.option("--default", "latest", is_flag=True, help="Undo your picks, so that the competition's rule decides.")
-@old_flag("--latest", "latest")
+@click.option(
+    "--default", "--latest", "latest", is_flag=True, help="Undo your picks, so that the competition's rule decides."
+)
 @tickets_option
 @signing_options
 def choose(

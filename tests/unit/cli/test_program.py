@@ -54,7 +54,11 @@ def test_hosts_step_creates_a_hidden_test_set_and_a_prize(tmp_path: Path, monkey
 @pytest.mark.parametrize(
     ("group", "steps"),
     [
-        ("project", "init check publish watch pull list pull init publish release-test-set leaderboard predict"),
+        (
+            "project",
+            "init check publish watch pull list pull init publish release-test-set leaderboard predict "
+            "init invite grades",
+        ),
         ("submission", "dry-run submit dry-run submit list"),
     ],
 )

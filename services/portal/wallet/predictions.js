@@ -133,7 +133,15 @@ function readValues(table, template, warn) {
   if (!hasTargets(names) && names[0] !== "0" && matchClasses(classes, names)[0] === 0) {
     throw new Error(`the column is named after the class ${quote(classes[0])}, but must predict ${quote(classes[1])}`);
   }
-  return readNumbers(table, names, form === "PROBABILITY" ? PROBABILITY : UNLIMITED);
+  return findClassLabels(table, names, classes) ?? readNumbers(table, names, form === "PROBABILITY" ? PROBABILITY : UNLIMITED);
+}
+
+// Return 0 and 1 for columns that have only the two classes, such as "no" and "yes".
+function findClassLabels({ columns }, names, classes) {
+  const distinct = [...new Set(names.flatMap((name) => columns.get(name)))];
+  if (distinct.length > 2 || !matchClasses(["0", "1"], distinct).includes(-1)) return undefined; // 0 and 1 are always probabilities
+  const codes = names.map((name) => matchClasses(classes, columns.get(name)));
+  return codes.some((column) => column.includes(-1)) ? undefined : codes;
 }
 
 // Return the column of each class, or nothing unless every class has exactly one.

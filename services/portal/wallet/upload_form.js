@@ -22,7 +22,7 @@ const REFRESH_MS = 5_000;
 const NOT_SCORED = "This entry does not count, because it could not be scored. Your earlier entries still count. Submit it again later, or pick it.";
 const SWITCHED = "Somebody has signed in or out in another tab, so nothing was submitted. Check who is signed in, and choose the file again.";
 const NOT_COUNTED =
-  "This entry does not count: your best public score or your picks come first, and those entries still count. To use this one instead, pick it.";
+  "This entry does not count: an earlier one has the best public score or is your pick, and still counts. To use this one instead, pick it.";
 
 const find = (id) => document.getElementById(id);
 const prevent = (event) => event.preventDefault();

@@ -198,6 +198,8 @@ def _read_values(raw: RawTable, template: Template) -> Array:
     _require_filled_in(raw, names, others)
     if form in (Form.SCORE, Form.PROBABILITY):
         _require_scores(raw, names, others, setup)
+        if (labels := _find_class_labels(raw, names, setup)) is not None:
+            return labels
     if form is Form.CLASS:
         return np.column_stack([_read_classes(raw, name, setup) for name in names])
     if form is Form.RANKING:
@@ -247,6 +249,16 @@ def _require_scores(raw: RawTable, used: Sequence[str], names: Sequence[str], se
     is_renamed = not has_columns(used, setup.target_names) and used[0] != "0"  # pandas names any column 0
     if is_renamed and match_classes(classes, used)[0] == 0:
         raise refuse(f"the column is named after the class {classes[0]!r}, but must predict {classes[1]!r}")
+
+
+def _find_class_labels(raw: RawTable, names: Sequence[str], setup: PredictionFiles) -> Array | None:
+    """Return 0 and 1 for columns that have only the two classes, such as "no" and "yes", or else None."""
+    columns = [read_texts(raw, name) for name in names]
+    distinct = list(set(chain(*columns)))
+    if len(distinct) > 2 or (match_classes(("0", "1"), distinct) >= 0).all():  # 0 and 1 are always probabilities
+        return None
+    codes = np.column_stack([match_classes(setup.target.classes, texts) for texts in columns])
+    return codes.astype(np.float64) if (codes >= 0).all() else None
 
 
 def _find_target_columns(names: Sequence[str], targets: Sequence[str]) -> list[str]:

@@ -71,7 +71,8 @@ def split_table(source: Path | Any, folder: Path, options: Options) -> TableSpli
     solution = cells[count:].select(list(dict.fromkeys([*ids, *labels, *keys])))
     usage = pa.array([PUBLIC] * len(split.leaderboard) + [PRIVATE] * len(split.hidden))
     solution = solution.add_column(0, USAGE.upper() if USAGE in solution.column_names else USAGE, usage)
-    files = f"{training} with {format_count(count)}, and {test} with {describe_split(options)}"
+    test_rows = f"the rows that the column {marks!r} marks" if marks else describe_split(options)
+    files = f"{training} with {format_count(count)}, and {test} with {test_rows}"
     notes = {"files": files, **split.notes}
     if marks is None and has_columns(raw.cells.column_names, [ID_COLUMN]):
         notes["careful"] = "the split column is gone, so the earlier training file gives away most of the hidden labels"

@@ -46,6 +46,7 @@ FLAG_ADVICE = re.compile(r", or --drop.*|, or leave both out.*|(?<=two meanings)
 RANDOM = np.random.default_rng(0)
 NUMBERS, CHANCES = RANDOM.normal(size=ROWS) * 1e3, RANDOM.random(ROWS)
 BITS, WORDS = RANDOM.integers(0, 2, ROWS), RANDOM.choice(["cat", "Dog", "émeu, wild"], ROWS)
+ANSWERS = np.where(BITS, "Yes", "No")
 PAIR = {"0": 1 - CHANCES, "1": CHANCES}
 
 
@@ -62,6 +63,8 @@ KINDS = {  # the metric, the labels and the predictions
     "score": ("auc", {"y": BITS}, {"y": CHANCES.round(2)}),
     "score by class": ("auc", {"y": BITS}, PAIR),
     "probability": ("log-loss", {"y": BITS}, {"y": CHANCES}),
+    "score of a word": ("auc", {"y": ANSWERS}, {"y": CHANCES}),
+    "probability of a 2": ("log-loss", {"y": BITS + 1}, {"y": CHANCES}),
     "probability by class": ("log-loss", {"y": BITS}, PAIR),
     "two classes": ("accuracy", {"y": BITS}, {"y": CHANCES > 0.5}),
     "class": ("accuracy", {"y": WORDS}, {"y": WORDS[::-1]}),
@@ -191,15 +194,23 @@ def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> N
         ("probability", {"y": BITS}, HARD_LABELS),
         ("probability", {"0": 1 - BITS, "1": BITS}, HARD_LABELS),
         ("probabilities", {str(code): 1 * (code == BITS) for code in range(19)}, HARD_LABELS),
+        ("score of a word", {"y": ANSWERS}, HARD_LABELS),
+        ("probability of a 2", {"y": BITS + 1}, HARD_LABELS),
         ("number", {"y": NUMBERS * 500}, FAR_OFF),
     ],
-    ids=["auc", "signs", "log loss", "by class", "one-hot", "wrong unit"],
+    ids=["auc", "signs", "log loss", "by class", "one-hot", "words", "1 and 2", "wrong unit"],
 )
 def test_both_readers_warn_of_a_likely_mistake(kind: str, columns: Any, warning: str, tmp_path: Path) -> None:
     both, file = Comparison(kind, tmp_path), make_solution(ROWS, **columns).to_csv(index=False).encode()
     [result] = run_script(["convert", both.served, both.sample, file.hex()])
     assert result["warnings"] == [warning]
     assert summarize(result) == summarize(convert(file, both.template, tmp_path))
+
+
+def test_class_names_are_scored_as_certain_predictions(tmp_path: Path) -> None:
+    template = Comparison("score of a word", tmp_path).template
+    words, bits = (make_solution(ROWS, y=y).to_csv(index=False).encode() for y in (ANSWERS, BITS))
+    assert convert(words, template, tmp_path)["model"] == convert(bits, template, tmp_path)["model"]
 
 
 @pytest.mark.parametrize("ids", [["row id"], ["row id", "week"]])

@@ -203,7 +203,8 @@ class Registrar:
         if set(after) != set(before) or may_be_queued:
             after = await self._choose_with_teammates(ticket, before, queued, views, slots, start)
         if own not in after:
-            if (why := await self._explain_no_slot(ticket, set(before), set(after), views)) is None:
+            why = self._explain_no_slot(ticket, set(before), set(after), views) or await self._retry_scoring(ticket)
+            if why is None:  # the entry has a score at last, which may win it a slot
                 await self._take_slot(ticket, slots)
                 return
             self._notify(build_uncounted_warning(why))
@@ -241,16 +242,20 @@ class Registrar:
             await asyncio.sleep(POLL_SECONDS)
         return await fetch_choice()
 
-    async def _explain_no_slot(
+    def _explain_no_slot(
         self, ticket: Ticket, before: set[bytes], after: set[bytes], views: Sequence[RelayerView]
     ) -> str | None:
-        """Return why an entry got no slot, or None if it lacked a public score and a last attempt gets one."""
+        """Return why an entry got no slot, or None if the only reason is that it has no public score."""
         if after != before:
             return "another machine has submitted too"
         if after <= set(find_picks(self._file.load(), views).commitments):
             return PICKED_OTHERS
         if ticket.commitment in self._list_scores(views):
             return "another of your entries has the best public score"
+        return None
+
+    async def _retry_scoring(self, ticket: Ticket) -> str | None:
+        """Ask for an entry's public score once more. Return why it still has none, or None if it has one now."""
         try:
             await self.scores.post(ticket)
         except ZarathustraError as error:

@@ -9,4 +9,6 @@ _FORMULA: Final = re.compile(r'(^|[;\t\r\n])(?=[ "]*[=+\-@])')
 
 def escape_cell(text: str) -> str:
     """Put an apostrophe before anything that a spreadsheet would run as a formula."""
+    if text == "-":  # Moodle's mark for an empty grade, which must survive an import
+        return text
     return _FORMULA.sub(r"\1'", text)

@@ -54,6 +54,10 @@ def test_export_gives_one_person_for_each_student(text, encoding, expected):
         ("ID,Name,University email\n1,Al,a@x.org\n2,Bo,b@x.org", "'University email'", "a@x.org b@x.org", "1 2"),
         ("ID,Name\n1,Al\n2,Bo", "their names", "Al Bo", "1 2"),
         ("ID,Name\nS101,Al\nS102,Bo", "their names", "Al Bo", "S101 S102"),
+        ("ID,Name\n101,Al\n201,Bo", "their names", "Al Bo", "101 201"),
+        ("ID,Name\n48213,Al\n90177,Bo", "'ID'", "48213 90177", "48213 90177"),
+        ("1.Al\n2)Bo", "plain list", "Al Bo", "1.Al 2)Bo"),
+        ("Al,A\nBo,B", "such as 'Al,A'", "Al,A Bo,B", "Al,A Bo,B"),
         ("Student ID,Name\n1,Al\n2,Bo", "their names", "Al Bo", "1 2"),
         ("Student ID,Name\n0401,Al\n0402,Bo", "'Student ID'", "401 402", "0401 0402"),
         ("identifier,github_id,name\na@x.org,1,Al\nb@x.org,,", "'identifier'", "a@x.org b@x.org", "Al b@x.org"),
@@ -104,6 +108,19 @@ def test_every_row_that_is_left_out_is_named(labels):
 def test_roster_that_would_lose_or_confuse_a_student_is_refused(text, why):
     with pytest.raises(Invalid, match=why):
         read(text)
+
+
+@pytest.mark.parametrize("footer", ["Total,2", ",Average:,7.5", "kim_previewuser,Kim_PreviewUser"])
+def test_totals_and_preview_accounts_get_no_link(footer):
+    keyed = read(f"Username,Name\nal,Al\nsum,Bo Sum\n{footer}")
+    assert list_keys(keyed) == ["al", "sum"]
+    assert keyed.warnings == [f"Line 4 is left out, because it names no student: {footer}"]
+
+
+@pytest.mark.parametrize(("name", "encoding", "shown"), [("Zoë", "cp1252", "Zoë"), ("Иван", "cp1251", "Èâàí")])
+def test_guessed_encoding_is_shown_with_its_result(name, encoding, shown):
+    assert f"gives {shown!r}" in read(f"Name\n{name}", encoding).warnings[0]
+    assert not read(f"Name\n{name}").warnings
 
 
 def test_teacher_names_the_column_that_tells_namesakes_apart():
@@ -177,6 +194,13 @@ def test_later_export_is_checked_against_the_one_that_was_invited(invite):
         load_record(1, 3, b"seal")
 
 
+def test_machine_without_the_record_warns_that_ids_are_unchecked(invite):
+    by_id, empty = "Name,Student ID\nBo Li,401", load_record(1, 4, b"seal")
+    assert "no record" in empty.check_missing(read(by_id).people)[0]
+    assert not empty.check_missing(read("Name,Email\nBo Li,b@x.org").people)
+    assert not invite(by_id).check_missing(read(by_id).people)
+
+
 def test_formulas_are_escaped_and_other_text_is_not():
-    cells = ["=1+1", " @A1", "-2", "Al;+1", "Anne-Marie", "a@example.org"]
-    assert [*map(escape_cell, cells)] == ["'=1+1", "' @A1", "'-2", "Al;'+1", "Anne-Marie", "a@example.org"]
+    cells = ["=1+1", " @A1", "-2", "Al;+1", "-", "Anne-Marie", "a@example.org"]
+    assert [*map(escape_cell, cells)] == ["'=1+1", "' @A1", "'-2", "Al;'+1", "-", "Anne-Marie", "a@example.org"]

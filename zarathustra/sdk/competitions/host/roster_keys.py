@@ -14,12 +14,14 @@ from zarathustra.sdk.competitions.host.roster_rows import Person, Roster
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, normalize_heading
 
 FULL_NAME: Final = "full name"  # stands for a column, because a name can be spread over two
+MIN_PLAIN_ID_LENGTH: Final = 5  # a shorter value under "ID" may be a seat or a place in a group
+LIST_NUMBER: Final = re.compile(r"^\d{1,3}(?:[.)]\s*|\s+)(?=[^\W\d])")  # as in "1. Ada Okafor"
 ROW_NUMBERS: Final = "The keys look like row numbers. If a student's number changes, the grade goes to somebody else."
 
 
 @dataclass(frozen=True)
 class KeyedRoster:
-    """A roster's people, each once and with a key. `rule` says where the keys are from, unless it is a plain list."""
+    """A roster's people, each once and with a key. `rule` says where the keys are from, if the roster is a file."""
 
     people: Sequence[Person]
     rule: str
@@ -35,7 +37,7 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
     if roster.table is None:
         if column is not None:
             raise Invalid(Reason.BAD_ARGUMENT, "the roster is a plain list without columns, so leave out --key")
-        return assign_earlier_keys(roster)
+        return assign_earlier_keys(_strip_numbering(roster))
     columns = _list_keys_by_column(roster.people, roster.table)
     if column is None:
         column = (record and _recognize_column(columns, record)) or _choose_column(roster.table, columns)
@@ -55,15 +57,20 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
 
 def assign_earlier_keys(roster: Roster) -> KeyedRoster:
     """Give each person the key of release 0.6.0, or else their address, ID or name. Raises Invalid(BAD_ARGUMENT)."""
-    people, left_out = [], list(roster.left_out)
+    people, warnings = [], list(roster.warnings)
     for one in roster.people:
         if key := roster.earlier_keys.get(one.line) or one.email or one.id or one.name:
             people.append(replace(one, key=key, name=one.name or key))
         else:
-            left_out.append(f"Line {one.line} is left out, because it has no name, ID or e-mail address.")
-    sources = " or ".join(dict.fromkeys(map(_describe_source, people)))
-    rule = f"People are identified by {sources}, so those values must not change." if roster.table else ""
-    return _finish(replace(roster, left_out=left_out), people, rule, remedy="give each person their own e-mail or ID")
+            warnings.append(f"Line {one.line} is left out, because it has no name, ID or e-mail address.")
+    rule = _describe_earlier_keys(people)
+    return _finish(replace(roster, warnings=warnings), people, rule, remedy="give each person their own e-mail or ID")
+
+
+def _strip_numbering(roster: Roster) -> Roster:
+    """Remove the numbers from a file's numbered list, because they change when a student is added."""
+    people = [replace(one, name=LIST_NUMBER.sub("", one.name)) if one.line else one for one in roster.people]
+    return replace(roster, people=people)
 
 
 def _list_keys_by_column(people: Sequence[Person], table: RosterTable) -> dict[str, list[str]]:
@@ -97,7 +104,7 @@ def _choose_column(table: RosterTable, columns: Mapping[str, Sequence[str]]) -> 
     if len(emails) > 1:
         why = f"the roster has e-mail addresses under {' and '.join(map(repr, emails))}"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}: {_suggest_columns(columns)}")
-    ids = [one for one in table.find_columns("id") if not _are_row_numbers(columns[one], heading=one)]
+    ids = [one for one in table.find_columns("id") if not _may_be_reassigned(one, columns[one])]
     for column in (*emails, *ids, FULL_NAME):
         if column in columns:
             return column
@@ -105,12 +112,19 @@ def _choose_column(table: RosterTable, columns: Mapping[str, Sequence[str]]) -> 
     raise Invalid(Reason.BAD_ARGUMENT, f"{why}: {_suggest_columns(columns)}")
 
 
-def _are_row_numbers(keys: Sequence[str], heading: str = "") -> bool:
-    """Return whether keys count the rows, as 1, 2, 3 or S01, S02 do. Under a plain "ID", they may start anywhere."""
+def _may_be_reassigned(heading: str, keys: Sequence[str]) -> bool:
+    """Return whether a column of IDs may only number the rows or the seats. A plain "ID" often does."""
+    is_plain = normalize_heading(heading) == "id"
+    is_short = max(map(len, keys)) < MIN_PLAIN_ID_LENGTH
+    return (is_plain and is_short) or _are_row_numbers(keys, may_start_anywhere=is_plain)
+
+
+def _are_row_numbers(keys: Sequence[str], *, may_start_anywhere: bool = False) -> bool:
+    """Return whether keys count the rows, as 1, 2, 3 or S01, S02 do."""
     numbers = [int(found[1]) for key in keys if (found := re.fullmatch(r"\D*(\d{1,9})\.?", key))]
     if not numbers or len(numbers) < len(list(filter(None, keys))):
         return False
-    start = min(numbers) if normalize_heading(heading) == "id" else 0
+    start = min(numbers) if may_start_anywhere else 0
     return max(numbers) - start <= 2 * len(numbers)
 
 
@@ -131,6 +145,15 @@ def _describe_column(column: str) -> str:
     return "their names" if column == FULL_NAME else f"the column {column!r}"
 
 
+def _describe_earlier_keys(people: Sequence[Person]) -> str:
+    if not any(one.line for one in people):  # the names or numbers came from the caller, and not from a file
+        return ""
+    if not any(one.cells for one in people):
+        return f"The roster is a plain list. Each line, such as {people[0].key!r}, is one person, and must not change."
+    sources = " or ".join(dict.fromkeys(map(_describe_source, people)))
+    return f"People are identified by {sources}, so those values must not change."
+
+
 def _describe_source(person: Person) -> str:
     for heading, cell in person.cells.items():
         if clean_text(cell) == person.key:
@@ -141,7 +164,7 @@ def _describe_source(person: Person) -> str:
 def _finish(roster: Roster, people: Sequence[Person], rule: str, *, remedy: str) -> KeyedRoster:
     """Merge the rows of a student who is in two sections, and refuse two people with one key."""
     unique: dict[str, Person] = {}
-    warnings = list(roster.left_out)
+    warnings = list(roster.warnings)
     for person in people:
         first = unique.setdefault(fold_text(person.key), person)
         if first is person:

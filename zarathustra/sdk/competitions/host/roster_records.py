@@ -38,6 +38,16 @@ class RosterRecord:
         """Return a warning for each changed name or key. Raises Invalid if a key has moved to another student."""
         return [*self._check_names(people), *self._check_keys(people), *self._check_namesakes(people)]
 
+    def check_missing(self, people: Sequence[Person]) -> list[str]:
+        """Return a warning if this machine has no record, and the keys are IDs, which can pass to other students."""
+        if self.names or all(one.key in (one.name, one.email) for one in people):
+            return []
+        return [
+            "This machine has no record of whom you invited. If a student's ID has gone to another since then, so has "
+            f"the grade. To have that checked, copy rosters/{self.path.name} from the configuration folder of the "
+            f"machine on which you ran `invite` to {self.path.parent}."
+        ]
+
     def _check_names(self, people: Sequence[Person]) -> Iterator[str]:
         recorded, listed = set(map(identify_name, self.names.values())), {identify_name(one.name) for one in people}
         for person in people:
@@ -70,7 +80,10 @@ class RosterRecord:
                 yield f"You have invited {person.name} before. If that was a namesake, both share one link and grade."
 
     def save(self, people: Sequence[Person], column: str) -> None:
-        """Add a roster's people to the file. A key keeps its first name, so that `grades` warns too. Raises OSError."""
+        """Add a roster's new people to the file. Raises OSError.
+
+        A recorded name is never replaced, so `grades` warns of a changed name even if `invite` has done so already.
+        """
         names = {fold_text(one.key): one.name for one in people} | dict(self.names)
         document = {"format": FORMAT, "column": column, "names": names}
         self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -87,6 +100,8 @@ def load_record(chain_id: int, project_id: ProjectId, seal: bytes) -> RosterReco
     path = find_folder() / "rosters" / f"{chain_id}-{project_id}-{seal.hex()[:16]}.json"
     try:
         document = json.loads(path.read_bytes())
+        if document["format"] != FORMAT:
+            raise Invalid(Reason.UNREADABLE, "a later release has recorded whom you invited: upgrade", path=path)
         return RosterRecord(path, dict(document["names"]), str(document["column"]))
     except FileNotFoundError:
         return RosterRecord(path)

@@ -1,4 +1,4 @@
-"""Turns the rows of a roster file into people, and names the rows that are none."""
+"""Turns the rows of a roster file into people, with a warning for each row that names no student."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -16,6 +16,8 @@ from zarathustra.sdk.competitions.host.roster_tables import (
 )
 
 CANVAS_PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")
+BLACKBOARD_PREVIEW: Final = "_previewuser"  # ends the username of a teacher's test account
+SUMMARY_LABELS: Final = ("total", "sum", "count", "average")
 ROW_LABELS: Final = ("Date", "Points", "Class average")  # of Google Classroom
 
 
@@ -38,31 +40,30 @@ class Roster:
     Attributes:
         table: The people's rows, or None for a plain list.
         earlier_keys: The keys of release 0.6.0, by line number.
-        left_out: A sentence for each part of the file that is not a person.
+        warnings: A sentence for each part of the file that is left out, or may have been misread.
     """
 
     people: Sequence[Person]
     table: RosterTable | None = None
     earlier_keys: Mapping[int, str] = field(default_factory=dict)
-    left_out: Sequence[str] = ()
+    warnings: Sequence[str] = ()
 
 
 def parse_roster(raw: bytes) -> Roster:
     """Parse a table, or else one name per line. Raises Invalid if the file is unreadable."""
-    text, other_sheets = decode_roster(raw)
-    left_out = [f"The sheet {name!r} is left out, because only the first is read." for name in other_sheets]
+    text, warnings = decode_roster(raw)
     table, lines = find_table(text), list_lines(text)
     if table is None:
-        return Roster([Person(name, line=line) for line, name in lines.items()], left_out=left_out)
+        return Roster([Person(name, line=line) for line, name in lines.items()], warnings=warnings)
     people = _list_students(table)
     rows = {one.line: table.rows[one.line] for one in people}
     skipped = sorted({*table.title_lines, *table.rows} - rows.keys())
-    left_out += [f"Line {line} is left out, because it names no student: {lines[line][:60]}" for line in skipped]
-    return Roster(people, replace(table, rows=rows), find_earlier_keys(text), left_out)
+    warnings += [f"Line {line} is left out, because it names no student: {lines[line][:60]}" for line in skipped]
+    return Roster(people, replace(table, rows=rows), find_earlier_keys(text), warnings)
 
 
 def _list_students(table: RosterTable) -> list[Person]:
-    """Return a person for each row, except for the dates, points and test accounts that grade books add."""
+    """Return a person for each row, except for the dates, points, totals and test accounts that grade books add."""
     columns = {name: table.find_columns(name) for name in HEADINGS} | {"email": table.find_email_columns()}
     if not (columns["name"] or columns["first"] or columns["last"]):
         columns["name"] = _guess_name_column(table)
@@ -73,9 +74,20 @@ def _list_students(table: RosterTable) -> list[Person]:
         # A label in any language stands above the first student, and fills at most one of two name columns.
         lacks_name = not person.name or (bool(columns["first"] and columns["last"]) and person.name in cells.values())
         is_label = lacks_identifier and (person.name in ROW_LABELS or (lacks_name and not students))
-        if not is_label and person.name not in CANVAS_PLACEHOLDERS:
+        if not is_label and not _is_summary(person) and not _is_test_account(person):
             students.append(person)
     return students
+
+
+def _is_summary(person: Person) -> bool:
+    """Return whether a row is like "Total, 27": it has no other words."""
+    words = [cell.lower().rstrip(":") for cell in person.cells.values() if any(map(str.isalpha, cell))]
+    return len(words) == 1 and words[0] in SUMMARY_LABELS
+
+
+def _is_test_account(person: Person) -> bool:
+    is_preview = any(cell.lower().endswith(BLACKBOARD_PREVIEW) for cell in person.cells.values())
+    return is_preview or person.name in CANVAS_PLACEHOLDERS
 
 
 def _guess_name_column(table: RosterTable) -> list[str]:

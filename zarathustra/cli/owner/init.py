@@ -89,7 +89,7 @@ class MetricType(click.Choice[str]):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
         has_module = ctx is not None and isinstance(ctx.params.get("module"), str)
-        return str(value) if has_module else super().convert(value, param, ctx)
+        return str(value) if has_module else super().convert(str(value).replace("_", "-"), param, ctx)
 
 
 @click.command(cls=SectionedCommand)

@@ -63,7 +63,8 @@ BACK_UP: Final = (
     "leave",
     default=None,
     help="Have a relayer keep the test set and release it, in a class or on a private network. It can then read the "
-    "labels and every entry. By default, only a private network's class does.",
+    "labels and every entry. By default, only a private network's class does, unless you have published this folder "
+    "with --keep-test-set before.",
 )
 @payment_options
 @signing_options

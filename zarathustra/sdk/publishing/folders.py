@@ -25,7 +25,7 @@ from zarathustra.relaying.public_split import build_public_split
 from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
-from zarathustra.sdk.competitions.host.class_files import save_published_metadata
+from zarathustra.sdk.competitions.host.class_files import has_kept_test_set, save_published_metadata
 from zarathustra.sdk.competitions.host.hosting import (
     is_competition,
     leave_test_set,
@@ -199,11 +199,12 @@ async def share_labels(
 def declare_release(project: LocalProject, network: Network, *, leave: bool | None) -> LocalProject:
     """Write into the rules whether the first relayer gets the test set, as a private network's does for a class.
 
+    A folder that has kept its labels secret does so again by default, because a release cannot be undone.
     Open the payment's journal first, so that repeating a command with another choice cannot pay twice.
     """
     is_possible = project.rules is not None and bool(network.relayers)
     if leave is None:
-        leave = is_possible and network.is_private and project.terms.is_class
+        leave = is_possible and network.is_private and project.terms.is_class and not has_kept_test_set(project.folder)
     if leave and not is_possible:
         raise Invalid(Reason.BAD_ARGUMENT, "only a competition that a relayer serves can leave its test set there")
     if leave and project.terms.max_reward and not network.is_private:

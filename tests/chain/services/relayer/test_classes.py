@@ -17,6 +17,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.metadata import set_released_by
 from zarathustra.sdk.competitions.entrant.joining import open_join_link
+from zarathustra.sdk.competitions.host.class_files import save_published_metadata
 from zarathustra.sdk.competitions.host.extending import extend_deadline
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.hosting import leave_test_set
@@ -132,6 +133,10 @@ async def test_prize_rules_out_links_revocations_extensions_and_leaving_the_test
     assert is_left(INVITED, is_private=True, leave=True)
     with pytest.raises(Invalid, match="could take the prize"):
         is_left(INVITED, is_private=False, leave=True)
+    save_published_metadata(project.folder, set_released_by(project.artefacts.metadata, "https://ml.example.org"))
+    assert is_left(CLASS, is_private=True)
+    save_published_metadata(project.folder, project.artefacts.metadata)  # as after --keep-test-set
+    assert [is_left(CLASS, is_private=True, leave=flag) for flag in (None, True)] == [False, True]
 
 
 async def test_relayer_releases_once_the_extended_deadline_is_final_and_again_after_a_failed_check(prepared):

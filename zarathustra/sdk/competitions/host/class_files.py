@@ -1,14 +1,14 @@
 """The public files that grading needs. Gateways may evict them after a class has ended, so its folder can stand in."""
 
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from typing import Final, cast
 
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.user_files import read_file, write_file
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.formats.metadata import MAX_BYTES
+from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.definition import Artefacts
@@ -37,20 +37,32 @@ def save_published_metadata(folder: Path, metadata: bytes) -> None:
     write_file(folder / PUBLISHED / f"{compute_cid(metadata)}.json", metadata)
 
 
+def has_kept_test_set(folder: Path) -> bool:
+    """Return whether a class was published from this folder with labels that were to stay on the host's machine."""
+    return any(not parse_metadata(one).released_by for one in _load_published_metadata(folder))
+
+
+def _load_published_metadata(folder: Path) -> list[bytes]:
+    return [read_file(path, max_bytes=MAX_BYTES) for path in (folder / PUBLISHED).glob("b*.json")]  # named by CID
+
+
 def add_folder(reader: Reader, folder: Path) -> Reader:
     """Return a reader that downloads only the files that a project's folder lacks. Raises Invalid."""
-    files = load_artefacts(folder).list_files()
-    files += [read_file(path, max_bytes=MAX_BYTES) for path in (folder / PUBLISHED).glob("*.json")]
+    files = load_artefacts(folder).list_files() + _load_published_metadata(folder)
     local = _LocalFirst({compute_cid(one): one for one in files}, reader.artefacts)
     return replace(reader, artefacts=cast(NetworkFiles, local))  # grading only fetches
 
 
-async def fetch_class_files(reader: Reader, project_id: ProjectId) -> Artefacts:
-    """Return a competition's files as they were published, without the training data. Raises Retry(UNAVAILABLE)."""
+async def fetch_class_spec(reader: Reader, project_id: ProjectId) -> ProjectSpec:
+    """Return a competition's definition as it was published. Raises Retry(UNAVAILABLE)."""
     project = await reader.market.fetch_project(project_id)
-    fetch = partial(reader.artefacts.fetch, max_bytes=MAX_PARAMETERS_BYTES)
     spec = await fetch_spec(reader, project_id, "architecture", "evaluator", project=project)
-    metadata = await fetch(project.params.metadata_cid)
-    spec = spec.extend(metadata=metadata, preprocessing=await fetch_linked_preprocessing(reader, metadata))
-    base = await fetch_referenced_file(reader, spec.get_file("architecture"))
-    return Artefacts.from_spec(spec, await fetch(project.params.parameters_cid), base=base)
+    metadata = await reader.artefacts.fetch(project.params.metadata_cid, max_bytes=MAX_BYTES)
+    return spec.extend(metadata=metadata, preprocessing=await fetch_linked_preprocessing(reader, metadata))
+
+
+async def fetch_class_files(reader: Reader, project_id: ProjectId, spec: ProjectSpec) -> Artefacts:
+    """Add the weights that scoring needs to a competition's definition. Raises Retry(UNAVAILABLE)."""
+    params = (await reader.market.fetch_project(project_id)).params
+    baseline = await reader.artefacts.fetch(params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+    return Artefacts.from_spec(spec, baseline, base=await fetch_referenced_file(reader, spec.get_file("architecture")))

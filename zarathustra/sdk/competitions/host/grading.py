@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_file, write_file
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.sdk.competitions.host.class_files import add_folder, fetch_class_files
+from zarathustra.sdk.competitions.host.class_files import add_folder, fetch_class_spec
 from zarathustra.sdk.competitions.host.grades import Grade, fetch_grades
 from zarathustra.sdk.competitions.host.rosters import People
 from zarathustra.sdk.network.client import Client, Reader
@@ -82,7 +82,7 @@ class _EntrySaver:
 
 
 async def _open_saver(reader: Reader, project_id: ProjectId, folder: Path) -> _EntrySaver:
-    spec = (await fetch_class_files(reader, project_id)).spec
+    spec = await fetch_class_spec(reader, project_id)
     files = spec.prediction_files
     sample = await reader.artefacts.fetch(files.sample, max_bytes=MAX_DATA_BYTES) if files else b""
     return _EntrySaver(folder, spec, sample)

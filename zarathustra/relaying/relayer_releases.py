@@ -1,6 +1,7 @@
 """The releases of the relayer that clients work with, and how their capabilities differ.
 
-This is the only place that compares protocol numbers. Other code asks a `RelayerRelease` for a capability.
+This is the only Python module that compares protocol numbers. Other code asks a `RelayerRelease` for a capability.
+Lists of entries need none: they fall back if a route or a field is missing, which saves a request for each account.
 """
 
 from dataclasses import dataclass, replace

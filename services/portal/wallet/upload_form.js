@@ -21,6 +21,7 @@ const MAX_NOTE = 200;
 const REFRESH_MS = 5_000;
 const NOT_SCORED = "This entry does not count, because it could not be scored. Your earlier entries still count. Submit it again later, or pick it.";
 const SWITCHED = "Somebody has signed in or out in another tab, so nothing was submitted. Check who is signed in, and choose the file again.";
+const BUSY = "The file that you dropped meanwhile was not taken. Drop it again when this has finished.";
 const NOT_COUNTED =
   "This entry does not count: an earlier one has the best public score or is your pick, and still counts. To use this one instead, pick it.";
 
@@ -30,6 +31,7 @@ const prevent = (event) => event.preventDefault();
 export class UploadForm {
   #loading;
   #shownEntries;
+  #running; // the status of the action in progress
 
   constructor(form, network, onNewAccount) {
     Object.assign(this, { form, network, onNewAccount, path: `/projects/${form.dataset.project}` });
@@ -46,6 +48,7 @@ export class UploadForm {
     document.addEventListener("drop", (event) => {
       if (!event.dataTransfer.files.length || event.target.closest("dialog")) return;
       event.preventDefault();
+      if (this.#running) return this.#running.warn(BUSY);
       form.elements.predictions.files = event.dataTransfer.files;
       form.elements.predictions.focus();
     });
@@ -101,10 +104,9 @@ export class UploadForm {
 
   // Run one action at a time, and show the tone and text that it returns.
   async #run(action) {
-    const { form } = this;
-    if (form.querySelector("fieldset").disabled) return;
-    const status = new Status(form.dataset);
-    form.querySelector("fieldset").disabled = true;
+    if (this.#running) return;
+    const status = (this.#running = new Status(this.form.dataset));
+    this.#updateControls();
     addEventListener("beforeunload", prevent);
     try {
       status.finish(...(await action(status)));
@@ -112,8 +114,15 @@ export class UploadForm {
       status.finish("bad", explain(error));
     }
     removeEventListener("beforeunload", prevent);
-    form.querySelector("fieldset").disabled = false;
+    this.#running = undefined;
+    this.#updateControls();
     this.#showEntries();
+  }
+
+  // A click during an action would be lost, so nothing may look as if it could be clicked.
+  #updateControls() {
+    const controls = [this.form.querySelector("fieldset"), ...find("own-entries").querySelectorAll("[data-pick]")];
+    for (const control of controls) control.disabled = Boolean(this.#running);
   }
 
   async #enter(fields, status) {
@@ -195,6 +204,7 @@ export class UploadForm {
     if (section.innerHTML !== this.#shownEntries) {
       this.#shownEntries = section.innerHTML;
       find("own-entries").replaceChildren(section);
+      this.#updateControls();
       dispatchEvent(new Event("content")); // for pages/static/portal.js
     }
     find("own-entries").hidden = false;

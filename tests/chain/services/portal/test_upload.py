@@ -21,7 +21,7 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
 from tests.kit.portal.uploads import UploadScene, open_upload_scene
 from tests.kit.prediction_files import build, get_template, make_solution
 from tests.kit.relayer import fetch_balance, let_the_relayer_win, release_with_real_check
-from tests.kit.waiting import until
+from tests.kit.waiting import until, within
 from tests.kit.wording import find_model_words
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.core import digests
@@ -146,7 +146,12 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
             assert "Place" not in await scene.submit(predict(0.3).to_csv())
             await visitor.tab.unroute(f"**/{path}*")
             assert await find_counting() == 1
+        held = asyncio.Queue()
+        await visitor.tab.route("**/picks*", held.put, times=1)
         await visitor.press("Pick entry 2")
+        request = await within(held.get())
+        assert await visitor.tab.get_by_role("button", name="Pick entry 1").is_disabled()  # a click would be lost
+        await request.fallback()
         await visitor.tab.get_by_text("That entry counts, whatever you submit later").wait_for()
         assert "This entry does not count" in await scene.submit(predict(0.3).to_csv())
         assert await find_counting() == 2

@@ -40,7 +40,8 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
 
 def _list_explanations(error: ZarathustraError) -> list[str]:
     # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
-    general = "" if error.reason in (Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY) else error.reason.long
+    is_self_explaining = error.reason in (Reason.BAD_ARGUMENT, Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY)
+    general = "" if is_self_explaining else error.reason.long
     general = "" if isinstance(error, Missing | Outage) else general
     moved = MAY_HAVE_MOVED if _is_connection_failure(error) else ""
     return [text for text in (general, moved, explain_revert(error), *getattr(error, "__notes__", ())) if text]

@@ -50,8 +50,8 @@ KEEP_IT: Final = (
     "configuration folder."
 )
 BACK_UP: Final = (
-    "Keep that file secret, and back it up together with the project's folder, your roster and your account's key. "
-    "Unless the test set is released, nobody can grade the entries without it."
+    "Keep that file secret, and back it up together with the project's folder, the other files beside it, your roster "
+    "and your account's key. Unless the test set is released, nobody can grade the entries without it."
 )
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import escape_cell
-from zarathustra.sdk.competitions.host.roster_keys import ROW_NUMBERS, assign_earlier_keys, assign_keys
+from zarathustra.sdk.competitions.host.roster_keys import NO_NAMES, ROW_NUMBERS, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import load_record
 from zarathustra.sdk.competitions.host.roster_rows import Person, parse_roster
 from zarathustra.sdk.competitions.host.rosters import find_person, load_roster
@@ -97,6 +97,8 @@ def test_every_row_that_is_left_out_is_named(labels):
         ("Name,Email\nAl,a@x.org\nBo,A@x.org\n", "listed 2 times"),
         ('Name,ID\n"Al,1\nBo,2\n', "unclosed quote"),
         ('Name,ID,Notes\nAl,1,"late\nBo,2,\n', "unclosed quote"),
+        ('Email,Name\nb@x.org,"Bo\ne@x.org,Eve\nc@x.org,"Roe, Cy"\n', "unclosed quote"),
+        ("No,Name,,No,Name\n1,Al,,2,Bo\n", "two columns 'Name'"),
         ("PK\x03\x04", "as CSV"),
         ("Name,Student ID,Email\nAl,71,a@x.org\nBo,93,n/a\n", r"line 3 .*Bo.*'Email'.*--key.*'Student ID'"),
         ("Name,Email\nAl Lee,\nBo Li,b@x.org\n", "line 2 .*Al Lee"),
@@ -121,6 +123,22 @@ def test_totals_and_preview_accounts_get_no_link(footer):
 def test_guessed_encoding_is_shown_with_its_result(name, encoding, shown):
     assert f"gives {shown!r}" in read(f"Name\n{name}", encoding).warnings[0]
     assert not read(f"Name\n{name}").warnings
+
+
+@pytest.mark.parametrize(
+    ("text", "warning"),
+    [
+        ('Name,Room,Notes\nAl,A,"late\nBo,B"\n', "line 2 spans several lines"),
+        ("Al <a@x.org>; Bo <b@x.org>\nCy <c@x.org>; Di <d@x.org>", "several e-mail addresses"),
+        ("Student ID,Quiz\n4711,3", NO_NAMES),
+    ],
+)
+def test_roster_that_may_hide_a_student_gets_a_warning(text, warning):
+    assert warning in read(text).warnings[0]
+
+
+def test_student_is_found_by_an_id_whose_zeros_a_spreadsheet_has_dropped():
+    assert find_person(read("Name,Student ID\nAl,6120").people, "006120").name == "Al"
 
 
 def test_teacher_names_the_column_that_tells_namesakes_apart():
@@ -192,6 +210,13 @@ def test_later_export_is_checked_against_the_one_that_was_invited(invite):
     record.path.write_text("{")
     with pytest.raises(Invalid, match="unreadable"):
         load_record(1, 3, b"seal")
+
+
+@pytest.mark.parametrize("headings", ["Name of the Candidate,Father's Name", "Ad,Soyad"])
+def test_reassigned_id_is_refused_under_unknown_headings(invite, headings):
+    record = invite(f"Roll,{headings}\n26CS002,Priya,Shah", column="Roll")
+    with pytest.raises(Invalid, match="was Priya when you invited, and is now Neha"):
+        record.check(read(f"Roll,{headings}\n26CS002,Neha,Rao\n26CS003,Priya,Shah", record=record).people)
 
 
 def test_machine_without_the_record_warns_that_ids_are_unchecked(invite):

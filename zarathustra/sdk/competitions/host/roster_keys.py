@@ -16,6 +16,10 @@ from zarathustra.sdk.competitions.host.roster_tables import EMAIL, RosterTable, 
 FULL_NAME: Final = "full name"  # stands for a column, because a name can be spread over two
 MIN_PLAIN_ID_LENGTH: Final = 5  # a shorter value under "ID" may be a seat or a place in a group
 LIST_NUMBER: Final = re.compile(r"^\d{1,3}(?:[.)]\s*|\s+)(?=[^\W\d])")  # as in "1. Ada Okafor"
+NO_NAMES: Final = (
+    "No column of names was found, so nothing would show if a student's key went to another. If the roster has names, "
+    "head their column 'Name'."
+)
 ROW_NUMBERS: Final = "The keys look like row numbers. If a student's number changes, the grade goes to somebody else."
 
 
@@ -50,6 +54,8 @@ def assign_keys(roster: Roster, *, column: str | None = None, record: RosterReco
     if missing := next((one for one in people if not one.key), None):
         why = f"line {missing.line} of the roster ({missing.name or 'no name'}) has no usable value under {column!r}"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}: fill it in, delete the row, or {_suggest_columns(columns)}")
+    if not any(one.email or one.name != one.id for one in roster.people):
+        roster = replace(roster, warnings=[*roster.warnings, NO_NAMES])
     rule = f"Students are identified by {_describe_column(column)}, so those values must not change."
     remedy = f"correct {_describe_column(column)}, or {_suggest_columns(columns)}"
     return replace(_finish(roster, people, rule, remedy=remedy), column=column)
@@ -73,12 +79,14 @@ def _strip_numbering(roster: Roster) -> Roster:
     return replace(roster, people=people)
 
 
+def normalize_key(cell: str) -> str:
+    """Return a cell as a key. A spreadsheet drops a number's leading zeros, so a key has none."""
+    return re.sub(r"^0+(?=\d+$)", "", clean_text(cell))
+
+
 def _list_keys_by_column(people: Sequence[Person], table: RosterTable) -> dict[str, list[str]]:
-    """Return the keys that each column would give. A spreadsheet drops leading zeros, so a key has none."""
-    columns = {
-        heading: [re.sub(r"^0+(?=\d+$)", "", clean_text(one.cells[heading])) for one in people]
-        for heading in table.headings
-    }
+    """Return the keys that each column would give."""
+    columns = {heading: [normalize_key(one.cells[heading]) for one in people] for heading in table.headings}
     for heading in table.find_email_columns():  # a placeholder such as "n/a" is no key
         columns[heading] = [key if EMAIL.fullmatch(key) else "" for key in columns[heading]]
     if any(map(table.find_columns, ("name", "first", "last"))):

@@ -9,10 +9,12 @@ from zarathustra.sdk.competitions.host.earlier_keys import find_earlier_keys
 from zarathustra.sdk.competitions.host.roster_tables import (
     EMAIL,
     HEADINGS,
+    OTHER_PEOPLE,
     RosterTable,
     decode_roster,
     find_table,
     list_lines,
+    normalize_heading,
 )
 
 CANVAS_PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")
@@ -54,11 +56,15 @@ def parse_roster(raw: bytes) -> Roster:
     text, warnings = decode_roster(raw)
     table, lines = find_table(text), list_lines(text)
     if table is None:
+        crowded = [line for line, name in lines.items() if len(set(EMAIL.findall(name))) > 1]
+        warnings += [f"Line {line} has several e-mail addresses, but counts as one person." for line in crowded]
         return Roster([Person(name, line=line) for line, name in lines.items()], warnings=warnings)
     people = _list_students(table)
     rows = {one.line: table.rows[one.line] for one in people}
     skipped = sorted({*table.title_lines, *table.rows} - rows.keys())
     warnings += [f"Line {line} is left out, because it names no student: {lines[line][:60]}" for line in skipped]
+    wrapped = [line for line, row in rows.items() if any(len(cell.splitlines()) > 1 for cell in row.values())]
+    warnings += [f"A quoted cell in line {line} spans several lines. Check that it hides nobody." for line in wrapped]
     return Roster(people, replace(table, rows=rows), find_earlier_keys(text), warnings)
 
 
@@ -91,15 +97,15 @@ def _is_test_account(person: Person) -> bool:
 
 
 def _guess_name_column(table: RosterTable) -> list[str]:
-    """Return the only column of distinct words, if there is one. A guessed name is only shown, and is never a key."""
+    """Return the likeliest column of distinct words, if any. A guessed name is only shown, and is never a key."""
 
     def has_names(heading: str) -> bool:
         values = table.list_values(heading)
         is_text = not any(character.isdigit() or character == "@" for character in "".join(values))
         return is_text and 2 * len(set(values)) > len(table.rows)
 
-    found = list(filter(has_names, table.headings))
-    return found if len(found) == 1 else []
+    found = [one for one in table.headings if has_names(one) and not OTHER_PEOPLE.search(normalize_heading(one))]
+    return sorted(found, key=lambda heading: "name" not in normalize_heading(heading))[:1]
 
 
 def _parse_row(line: int, cells: Mapping[str, str], columns: Mapping[str, Sequence[str]]) -> Person:

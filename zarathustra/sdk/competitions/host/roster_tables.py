@@ -34,7 +34,9 @@ HEADINGS: Final = {
     "last": "lastname surname familyname nachname nom nomdefamille apellidos apellido cognome sobrenome achternaam "
     "efternamn efternavn etternavn sukunimi nazwisko фамилия",
 }
-OTHER_PEOPLE: Final = re.compile("parent|guardian|advis[eo]r|supervisor|tutor|teacher|instructor|partner|reviewer")
+OTHER_PEOPLE: Final = re.compile(
+    "parent|father|mother|guardian|advis[eo]r|supervisor|tutor|teacher|instructor|partner|reviewer"
+)
 KNOWN_HEADINGS: Final = frozenset(" ".join(HEADINGS.values()).split())
 
 Rows = list[tuple[int, list[str]]]  # each row's line number and cells
@@ -136,7 +138,8 @@ def find_table(text: str) -> RosterTable | None:
         return None
     (header_line, header), *body = rows
     headings = _name_columns(header, max(_measure_width(cells) for _, cells in rows))
-    _validate_quotes(body, len(headings))
+    _validate_quotes(body, _measure_width(header) or len(headings))
+    _validate_single_list(header, body)
     empty = dict.fromkeys(headings, "")
     filled = {line: empty | dict(zip(headings, cells, strict=False)) for line, cells in body if any(cells)}
     return RosterTable(headings, filled, [line for line in list_lines(text) if line < header_line])
@@ -171,6 +174,17 @@ def _validate_quotes(rows: Rows, width: int) -> None:
         if any(text.count(delimiter) >= width - 1 for text in later_lines for delimiter in DELIMITERS):
             why = f"the roster's row in line {line} runs on into the next ones: look for an unclosed quote"
             raise Invalid(Reason.UNREADABLE, why)
+
+
+def _validate_single_list(header: Sequence[str], rows: Rows) -> None:
+    """Raise Invalid(UNREADABLE) if a row has two people, as in a list that was printed in two columns."""
+    headings = list(map(normalize_heading, header))
+    for known in sorted(KNOWN_HEADINGS.intersection(headings)):
+        for line, cells in rows:
+            values = {fold_text(cell) for one, cell in zip(headings, cells, strict=False) if one == known and cell}
+            if len(values) > 1:
+                why = f"the roster has two columns {header[headings.index(known)]!r}, which differ in line {line}"
+                raise Invalid(Reason.UNREADABLE, f"{why}: give each student a row, or rename one of the columns")
 
 
 def _name_columns(header: Sequence[str], width: int) -> list[str]:

@@ -10,7 +10,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
-from zarathustra.sdk.competitions.host.roster_keys import assign_keys
+from zarathustra.sdk.competitions.host.roster_keys import assign_keys, normalize_key
 from zarathustra.sdk.competitions.host.roster_rows import Person, Roster, parse_roster
 
 MAX_INVITATIONS: Final = 10_000  # per call; each takes requests to the node
@@ -36,7 +36,7 @@ def load_roster(people: People) -> Roster:
         listed = [one if isinstance(one, Person) else Person(clean_text(str(one))) for one in given]
         roster = Roster([one for one in listed if one.name])
     if not 1 <= len(roster.people) <= MAX_INVITATIONS:
-        raise Invalid(Reason.BAD_ARGUMENT, f"a roster has 1 to {MAX_INVITATIONS:,} people")
+        raise Invalid(Reason.BAD_ARGUMENT, f"a roster has 1 to {MAX_INVITATIONS:,} people, one in each row")
     return roster
 
 
@@ -47,8 +47,8 @@ def list_people(people: People) -> list[Person]:
 
 def find_person(people: Iterable[Person], text: str) -> Person:
     """Return the one person with this name, ID, e-mail address or key. Raises Invalid(BAD_ARGUMENT)."""
-    wanted = fold_text(clean_text(text))
-    found = [one for one in people if wanted and wanted in map(fold_text, (one.name, one.id, one.email, one.key))]
+    wanted = {fold_text(clean_text(text)), fold_text(normalize_key(text))} - {""}
+    found = [one for one in people if wanted & set(map(fold_text, (one.name, one.id, one.email, one.key)))]
     if len(found) != 1:
         raise Invalid(Reason.BAD_ARGUMENT, f"{text!r} matches {len(found)} people on the roster: try an e-mail or ID")
     return found[0]

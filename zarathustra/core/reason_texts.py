@@ -37,6 +37,7 @@ SUMMARIES: Final[Mapping[str, str]] = {
 }
 
 EXPLANATIONS: Final[Mapping[str, str]] = {
+    "relayer_failed": "The relayer is down or busy. Try again later. An entrant who has ETH can submit with --pay.",
     "relayer_declined": (
         "The relayer has reached a limit, or does not serve this competition. You do not need it: send ETH to your "
         "account, and pay for the entry yourself."

@@ -405,7 +405,7 @@ class Reason(Enum):
     RELAYER_FAILED = _service(
         "relayer_failed",
         "the relayer did not respond",
-        "The relayer is down or busy. Try again later. An entrant who has ETH can also submit with --pay.",
+        "The relayer is down or busy. Try again later, or pay the gas and the bond yourself.",
     )
     RELAYER_DECLINED = _service(
         "relayer_declined",

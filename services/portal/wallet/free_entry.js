@@ -142,11 +142,12 @@ export async function pickEntry(session, commitment, isPicked, options) {
   requirePicks(holders, project);
   const isHeld = holders.some((one) => listHeld(one).includes(commitment));
   if (isPicked && !isHeld) throw new Error("No relayer has this entry now. Submit its file again, and tick “Pick this entry”.");
+  const code = options.slots ? await join(relayers, project, options.joinCode ?? "") : null; // a first submission may have been cut off
   const picks = changePicks(await findPicks(relayers, project), commitment, isPicked, options.slots || RELAYED_SLOTS);
   await tellAll(holders, (relayer) => sendPicks(relayer, project, picks));
   if (!options.slots) return isHeld;
   const agreed = listAgreed(relayers);
-  const [, chosen] = await choose(relayers, project, isPicked ? [commitment, ...agreed] : agreed, { ...options, picks });
+  const [, chosen] = await choose(relayers, project, isPicked ? [commitment, ...agreed] : agreed, { ...options, picks, code });
   return chosen.includes(commitment);
 }
 

@@ -22,6 +22,7 @@ const REFRESH_MS = 5_000;
 const NOT_SCORED = "This entry does not count, because it could not be scored. Your earlier entries still count. Submit it again later, or pick it.";
 const SWITCHED = "Somebody has signed in or out in another tab, so nothing was submitted. Check who is signed in, and choose the file again.";
 const BUSY = "The file that you dropped meanwhile was not taken. Drop it again when this has finished.";
+const INTERRUPTED = "Your last submission or pick was not finished when this page opened, so it may not count. Please repeat it.";
 const NOT_COUNTED =
   "This entry does not count: an earlier one has the best public score or is your pick, and still counts. To use this one instead, pick it.";
 
@@ -68,6 +69,9 @@ export class UploadForm {
     this.#shownEntries = undefined;
     this.address = address;
     if (this.form.elements.payee) this.form.elements.payee.value ||= openStorage().getItem(`payee-${address}`) ?? "";
+    if (!this.#running && !this.form.dataset.isReleased && openStorage().getItem(`unfinished-${address}${this.path}`)) {
+      new Status(this.form.dataset).finish("warn", INTERRUPTED);
+    }
     this.#showEntries();
   }
 
@@ -91,10 +95,20 @@ export class UploadForm {
   }
 
   async #pick(commitment, isPicked, status) {
-    const session = { wallet: connectWithKey(findOrCreateAccount().key, this.network), dialog: status };
-    const counts = await pickEntry(session, commitment, isPicked, this.#rule);
+    const { key, address, joinCode = this.form.elements.joinCode?.value } = findOrCreateAccount();
+    const session = { wallet: connectWithKey(key, this.network), dialog: status };
+    const counts = await this.#track(address, () => pickEntry(session, commitment, isPicked, { ...this.#rule, joinCode }));
     const state = !counts ? "does not count" : `counts, ${isPicked ? "whatever you submit later" : "until a later one replaces it"}`;
     return [counts ? "good" : "warn", `That entry ${state}. The list shows this within a minute.`];
+  }
+
+  // Leave a mark until some work has succeeded, so that a visitor who closes the page meanwhile is told on coming back.
+  async #track(address, work) {
+    const mark = `unfinished-${address}${this.path}`;
+    openStorage().setItem(mark, "yes");
+    const result = await work();
+    openStorage().removeItem(mark);
+    return result;
   }
 
   get #rule() {
@@ -137,7 +151,8 @@ export class UploadForm {
     // Submitting a file again must not erase its note.
     const getNote = (commitment) => (!note && document.querySelector(`[data-note-of="${commitment}"]`)?.textContent) || addFileName(note, fields.predictions);
     const options = { ...this.#rule, isPicked: Boolean(fields.isPicked), releaseKey, payee, name, getNote, joinCode };
-    const { counts, isProvisional, needsScore } = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
+    const session = { wallet: connectWithKey(key, this.network), dialog: status };
+    const { counts, isProvisional, needsScore } = await this.#track(address, () => enterForFree(session, key, files, options));
     if (payee) openStorage().setItem(`payee-${address}`, payee);
     return counts ? ["good", describeResult(payee, address, isProvisional && this.network.hasReorgs)] : ["warn", needsScore ? NOT_SCORED : NOT_COUNTED];
   }

@@ -133,7 +133,16 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
 
         (invitation,) = await invite(replace(scene.contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 1)
         await visitor.open(link := f"/projects/1/enter#{invitation.code}")
-        assert "Your entry counts" in await scene.submit(predict(1).to_csv())
+        held = asyncio.Queue()
+        await visitor.tab.route("**/choices*", held.put, times=1)
+        submitting = asyncio.create_task(scene.submit(predict(1).to_csv()))
+        await within(held.get())  # the entry is stored, and will never be registered
+        await visitor.tab.reload()
+        assert "so it may not count" in await submitting
+        await visitor.press("Pick entry 1")
+        await visitor.tab.get_by_text("That entry counts, whatever you submit later").wait_for()
+        await visitor.press("Unpick entry 1")
+        await visitor.tab.get_by_text("That entry counts, until a later one").wait_for()
         await visitor.open(link[:-1])
         await visitor.sees("not a whole join code")
         assert "open your join link" in await scene.submit(predict(5).to_csv())
@@ -146,7 +155,6 @@ async def test_student_keeps_its_best_entry_through_failed_uploads_and_can_pick_
             assert "Place" not in await scene.submit(predict(0.3).to_csv())
             await visitor.tab.unroute(f"**/{path}*")
             assert await find_counting() == 1
-        held = asyncio.Queue()
         await visitor.tab.route("**/picks*", held.put, times=1)
         await visitor.press("Pick entry 2")
         request = await within(held.get())

@@ -219,11 +219,20 @@ def test_reassigned_id_is_refused_under_unknown_headings(invite, headings):
         record.check(read(f"Roll,{headings}\n26CS002,Neha,Rao\n26CS003,Priya,Shah", record=record).people)
 
 
+def test_student_whose_line_has_changed_is_reported_as_absent(invite):
+    record = invite("Ida,A\nLeo,B")
+    assert (
+        "lacks 1 of the people whom you have invited, such as 'Leo,B'"
+        in record.check_absent(read("Ida,A\nLeo,C").people)[0]
+    )
+    assert not record.check_absent(read("Leo,B\nIda,A\nUma,A").people)
+
+
 def test_machine_without_the_record_warns_that_ids_are_unchecked(invite):
     by_id, empty = "Name,Student ID\nBo Li,401", load_record(1, 4, b"seal")
-    assert "no record" in empty.check_missing(read(by_id).people)[0]
-    assert not empty.check_missing(read("Name,Email\nBo Li,b@x.org").people)
-    assert not invite(by_id).check_missing(read(by_id).people)
+    assert "no record" in empty.check_without_record(read(by_id).people)[0]
+    assert not empty.check_without_record(read("Name,Email\nBo Li,b@x.org").people)
+    assert not invite(by_id).check_without_record(read(by_id).people)
 
 
 def test_formulas_are_escaped_and_other_text_is_not():

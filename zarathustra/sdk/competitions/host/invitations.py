@@ -73,6 +73,8 @@ async def invite(
     if website and not issuer.is_class:
         raise Invalid(Reason.BAD_ARGUMENT, "a competition with a prize has no join links, as you would know every key")
     keyed = issuer.identify(roster, key)
+    for text in issuer.record.check_absent(keyed.people):
+        notify(build_warning(text))
     if replace is not None:
         await issuer.replace(find_person(keyed.people, replace))
     invitations = []

@@ -38,7 +38,17 @@ class RosterRecord:
         """Return a warning for each changed name or key. Raises Invalid if a key has moved to another student."""
         return [*self._check_names(people), *self._check_keys(people), *self._check_namesakes(people)]
 
-    def check_missing(self, people: Sequence[Person]) -> list[str]:
+    def check_absent(self, people: Sequence[Person]) -> list[str]:
+        """Return a warning if a roster's file lacks somebody who was invited, because their key may have changed."""
+        if not (absent := self.list_absent(people)) or not any(one.line for one in people):
+            return []
+        examples = ", ".join(repr(one.name) for one in absent[:3])
+        return [
+            f"This roster lacks {len(absent):,} of the people whom you have invited, such as {examples}. Their links "
+            "still work. Anybody who is now listed differently has a second link."
+        ]
+
+    def check_without_record(self, people: Sequence[Person]) -> list[str]:
         """Return a warning if this machine has no record, and the keys are IDs, which can pass to other students."""
         if self.names or all(one.key in (one.name, one.email) for one in people):
             return []

@@ -29,7 +29,7 @@ HEADINGS: Final = {
     "id": "studentid studentnumber sisuserid orgdefinedid idnumber matrikelnummer studentno studentnummer matricule "
     "matricola matrícula 学号 学籍番号 학번 identifier username sisloginid userid id",
     "name": "fullname studentname student displayname name vollständigername nomcomplet nombrecompleto naam namn navn "
-    "фио 姓名 氏名 이름",
+    "фио 姓名 氏名 이름 pupil pupilname learner",
     "first": "firstname givenname forename vorname prénom nombre nome voornaam förnamn fornavn etunimi imię имя",
     "last": "lastname surname familyname nachname nom nomdefamille apellidos apellido cognome sobrenome achternaam "
     "efternamn efternavn etternavn sukunimi nazwisko фамилия",
@@ -129,7 +129,7 @@ def find_known_header(tables: Sequence[Rows], known: frozenset[str]) -> Rows | N
 
 
 def find_table(text: str) -> RosterTable | None:
-    """Return the table in a text, or None if the text is a list of names. Raises Invalid(UNREADABLE)."""
+    """Return the table in a text, or None if the text is a list of names. Raises Invalid."""
     tables = split_rows(text)
     rows = find_known_header(tables, KNOWN_HEADINGS)
     if rows is None or any(map(EMAIL.fullmatch, rows[0][1])):
@@ -168,23 +168,23 @@ def _find_unknown_header(tables: Sequence[Rows]) -> Rows | None:
 
 
 def _validate_quotes(rows: Rows, width: int) -> None:
-    """Raise Invalid(UNREADABLE) if a cell has swallowed the next row. A comment of several lines is fine."""
+    """Raise Invalid(BAD_DATA) if a cell has swallowed the next row. A comment of several lines is fine."""
     for line, cells in rows:
         later_lines = [text for cell in cells for text in cell.splitlines()[1:]]
         if any(text.count(delimiter) >= width - 1 for text in later_lines for delimiter in DELIMITERS):
             why = f"the roster's row in line {line} runs on into the next ones: look for an unclosed quote"
-            raise Invalid(Reason.UNREADABLE, why)
+            raise Invalid(Reason.BAD_DATA, why)
 
 
 def _validate_single_list(header: Sequence[str], rows: Rows) -> None:
-    """Raise Invalid(UNREADABLE) if a row has two people, as in a list that was printed in two columns."""
+    """Raise Invalid(BAD_DATA) if a row has two people, as in a list that was printed in two columns."""
     headings = list(map(normalize_heading, header))
     for known in sorted(KNOWN_HEADINGS.intersection(headings)):
         for line, cells in rows:
             values = {fold_text(cell) for one, cell in zip(headings, cells, strict=False) if one == known and cell}
             if len(values) > 1:
                 why = f"the roster has two columns {header[headings.index(known)]!r}, which differ in line {line}"
-                raise Invalid(Reason.UNREADABLE, f"{why}: give each student a row, or rename one of the columns")
+                raise Invalid(Reason.BAD_DATA, f"{why}: give each student a row, or rename one of the columns")
 
 
 def _name_columns(header: Sequence[str], width: int) -> list[str]:

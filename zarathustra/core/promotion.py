@@ -13,6 +13,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.statistics.student import ARITHMETIC, PI, compute_student_quantile
+from zarathustra.core.statistics.worst_half import compute_certified_bound
 from zarathustra.core.types import (
     MAX_SCORE_MICRO,
     Evaluation,
@@ -78,6 +79,7 @@ class Gain:
     - `is_limited` means that the betting test clipped per-sample differences at the evaluator's limit.
     - `is_jackknife` means that the bound is for a hidden test set, which is also approximate.
     - `is_plain` means that `lower_bound` is the difference of the two scores, without a margin for luck.
+    - `is_worst_half` means that the rounds and the bound follow `statistics.worst_half`.
     """
 
     lower_bound: Micro
@@ -86,6 +88,7 @@ class Gain:
     is_limited: bool = False
     is_jackknife: bool = False
     is_plain: bool = False
+    is_worst_half: bool = False
 
 
 @dataclass(frozen=True)
@@ -151,6 +154,7 @@ def compute_gain(
     alpha_ppm: Ppm,
     level: Decimal | None = None,
     is_plain: bool = False,
+    is_worst_half: bool = False,
 ) -> Gain:
     """Return the one-sided lower confidence bound of the gain, challenger − champion.
 
@@ -160,7 +164,12 @@ def compute_gain(
 
     If per-sample losses exist, a positive bound must pass two tests: Student's t-test on the rounds, and the betting
     test on the samples. On a hidden test set, the result is `compute_holdout_gain`, regardless of k and α.
+
+    `is_worst_half` selects the rule of a project with a goal instead, which has no significance level.
     """
+    if is_worst_half:
+        bound = compute_certified_bound(champion.scores, challenger.scores)
+        return Gain(bound, bound, is_approximate=True, is_worst_half=True)
     if champion.is_jackknife:
         return compute_holdout_gain(champion.scores, challenger.scores, is_plain=is_plain)
     level = level or _compute_level(k, alpha_ppm)

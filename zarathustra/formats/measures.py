@@ -3,13 +3,17 @@
 On chain, a score is an integer in millionths and higher is always better, so losses such as RMSE are negated.
 """
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from math import floor, log10
+from math import asinh, floor, log10, sinh
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import mean_score
+from zarathustra.core.statistics.worst_half import pool_scores
+from zarathustra.core.types import Micro
 from zarathustra.formats.architecture import CPU, EXACT
 from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
@@ -24,13 +28,15 @@ from zarathustra.formats.preprocessing import (
     find_preprocessing,
 )
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator  # noqa: TID251
-from zarathustra.formats.score_scale import MAX_SCALE, find_score_scale
+from zarathustra.formats.score_scale import MAX_SCALE, ScoreScale, find_score_scale
+from zarathustra.formats.versions import has_goal
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000
 SIGNIFICANT_DIGITS: Final = 4
 WORK_PER_SECOND: Final = 40_000_000_000  # of the CPU core that prices assume
 MAX_DIGITS: Final = 15  # that a float holds
+MAX_EXPONENT: Final = 600  # a larger score, with the largest factor, would overflow a float
 
 IN_BITS: Final = ("bits per byte", "negative cross-entropy of the text, in bits per byte")
 TARGET_POWERS: Final = {name: metric.unit_power for name, metric in METRICS.items() if metric.unit_power}
@@ -48,6 +54,9 @@ class Measure:
     project has one.
 
     `name` is the familiar name of the metric, such as RMSE. Its value is `offset` + score / 1,000,000 × `factor`.
+
+    `goal` is the value that earns the whole reward, or None if the project has no goal. With a goal, the value is
+    `offset` + sinh(score / 1,000,000) × `factor`, so the worth of a gain depends on the score at which it starts.
     """
 
     kind: str
@@ -63,7 +72,8 @@ class Measure:
     is_plain_gain: bool = False  # every improvement counts, without a margin for luck
     is_predictions: bool = False  # entries are files of predictions, and the training rows have dummy targets
     offset: float = field(default=0.0, repr=False)
-    is_best_assumed: bool = field(default=False, repr=False)  # a model may beat `best`, which is the owner's goal
+    is_best_assumed: bool = field(default=False, repr=False)  # a model may beat `best`, which is the owner's estimate
+    goal: float | None = field(default=None, repr=False)
 
     @property
     def entry(self) -> EntryTraits:
@@ -83,7 +93,27 @@ class Measure:
 
     def to_value(self, score: int) -> float:
         """Convert an on-chain score to the metric's usual value."""
-        return self.factor * score / ONE + self.offset
+        if self.goal is None:
+            return self.factor * score / ONE + self.offset
+        return self.factor * sinh(min(max(score / ONE, -MAX_EXPONENT), MAX_EXPONENT)) + self.offset
+
+    def to_score(self, value: float) -> Micro:
+        """Convert a value of the metric to the nearest on-chain score."""
+        scaled = (value - self.offset) / self.factor
+        return Micro(round(ONE * (scaled if self.goal is None else asinh(scaled))))
+
+    def average(self, scores: Sequence[Micro]) -> Micro:
+        """Return the score of the mean value of some rounds."""
+        return mean_score(scores) if self.goal is None else pool_scores(scores)
+
+    @property
+    def pays_for_ratios(self) -> bool:
+        """Whether every halving of the distance to the best value, `offset`, earns about the same."""
+        return self.goal not in (None, self.offset)
+
+    def has_reached_goal(self, score: int) -> bool:
+        """Return whether the project has a goal, and a score is at least as good."""
+        return self.goal is not None and score >= self.to_score(self.goal)
 
     def find_headroom(self, score: int, min_gain: int = 0) -> int | None:
         """Return a perfect model's gain over a score; None if there is no limit, or the owner's has proved wrong.
@@ -179,10 +209,19 @@ def _describe_code(raw: bytes) -> Measure:
     code = parse_python_evaluator(raw, EXACT, is_extended=True)  # the widest rules, as the architecture is unknown
     words = "computed by the owner's Python code: see the evaluator"
     measure = Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
+    if has_goal(raw):
+        return apply_goal(measure, find_score_scale(raw) or ScoreScale("loss", 0.0, 1.0))
     if own := find_score_scale(raw):
         scaled = replace(measure, name=own.name, factor=-1 / own.scale, offset=own.best)
         return replace(scaled, best=0, is_best_assumed=code.loss_range is None)
     return measure if code.loss_range is None else replace(measure, best=0, name="loss", factor=-1.0)
+
+
+def apply_goal(measure: Measure, scale: ScoreScale) -> Measure:
+    """Return the metric of an `evaluator/7` with this scale."""
+    goal = scale.best + 1 / scale.scale if scale.goal is None else scale.goal
+    scaled = replace(measure, name=scale.name, factor=-1 / scale.scale, offset=scale.best, goal=goal)
+    return replace(scaled, best=0 if scaled.pays_for_ratios else None, is_best_assumed=True)
 
 
 def build_measure(evaluator: Evaluator, preprocessing: Preprocessing | None, output_scale: float) -> Measure:

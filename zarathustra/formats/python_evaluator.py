@@ -157,7 +157,7 @@ def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
     `evaluator/3` are checked. Other evaluators may use the name `LEVEL` for anything.
     """
     level = versions.find_level(raw)
-    if is_declared and level is None:
+    if is_declared and level is None and not versions.has_goal(raw):
         raise _invalid(f"`{versions.DECLARATION}` must be on a line of its own, among the first imports")
     if level and dict(_iter_constants(tree, {"LEVEL"})).get("LEVEL", float(LEVEL)) != float(level):
         raise _invalid("LEVEL must be set once, on a line of its own, such as LEVEL = 0.0001")

@@ -12,14 +12,17 @@ from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, jackknife_lower_bound, mean_score
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Attempt, Evaluation, Micro, OperatorId, TaskId, validate_length
+from zarathustra.core.statistics.worst_half import ROUND_COUNTS, compute_certified_bound, pool_scores
+from zarathustra.core.types import MAX_SCORE_MICRO, Attempt, Evaluation, Micro, OperatorId, TaskId, validate_length
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object, validate_keys
 from zarathustra.wire.evaluator import EvaluateResult
 
 FORMAT = "report/1"
+WORST_HALF_FORMAT = "report/2"  # its scores are not the means of its rounds, so earlier releases must abstain
 ZERO = Micro(0)
 JACKKNIFE, LIMITED, APPROXIMATE, ROBUST, PLAIN = BOUNDS = ("jackknife", "limited", "approximate", "robust", "plain")
+WORST_HALF = "worst-half"
 CONFIDENCE_BOUND = "confidenceBound"  # only with a PLAIN gain
 _ANY_FORMAT = re.compile("report/[1-9][0-9]*")
 
@@ -48,7 +51,7 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> C
     validate_length("input_hash", input_hash, 32)
     scores = compute_scores(result)
     document = {
-        "format": FORMAT,
+        "format": _get_format(get_bound_label(result.gain)),
         "taskId": "0x" + task_id.hex(),
         "inputHash": "0x" + input_hash.hex(),
         "code": int(scores.code),
@@ -79,10 +82,11 @@ def compute_scores(result: EvaluateResult) -> Scores:
     if len(result.champion_rounds) < MIN_ROUNDS:
         raise Invalid(Reason.BAD_SCORE, "too few rounds", rounds=len(result.champion_rounds))
     rounds = result.champion_rounds, result.challenger_rounds
+    average = pool_scores if result.gain.is_worst_half else mean_score
     return Scores(
         code=Code.VALID,
-        champion_score=mean_score(result.champion_rounds),
-        challenger_score=mean_score(result.challenger_rounds),
+        champion_score=average(result.champion_rounds),
+        challenger_score=average(result.challenger_rounds),
         gain_lower_bound=result.gain.lower_bound,
         other_bound=result.gain.other_bound,
         confidence_bound=jackknife_lower_bound(*rounds) if result.gain.is_plain else None,
@@ -96,6 +100,8 @@ def get_bound_label(gain: Gain | None) -> str:
     """
     if gain is None:
         return ""
+    if gain.is_worst_half:
+        return WORST_HALF
     if gain.is_plain:
         return PLAIN
     if gain.is_jackknife:
@@ -116,7 +122,7 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
     _require(_encode(document) == report, "report is not canonical")
 
     expected = {
-        "format": FORMAT,
+        "format": _get_format(document["bound"]),
         "taskId": "0x" + evaluation.task_id.hex(),
         "inputHash": "0x" + evaluation.input_hash.hex(),
         "code": int(evaluation.code),
@@ -128,7 +134,9 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
         _require(document[name] == value and type(document[name]) is type(value), f"report states a different {name}")
     _require((document["reason"] == "") == (evaluation.code == Code.VALID), "report's reason and code differ")
     _require((document["bound"] != "") == (evaluation.code == Code.VALID), "report's bound and code differ")
-    if evaluation.code == Code.VALID:
+    if document["bound"] == WORST_HALF:
+        _check_worst_half(document, evaluation)
+    elif evaluation.code == Code.VALID:
         champion = _check_rounds(document["championRounds"], evaluation.champion_score)
         challenger = _check_rounds(document["challengerRounds"], evaluation.challenger_score)
         if document["bound"] == PLAIN:
@@ -181,14 +189,14 @@ def has_known_bound(report: bytes) -> bool:
 
     Also returns True if the report has no confidence bound.
     """
-    return _parse(report)["bound"] in ("", *BOUNDS)
+    return _parse(report)["bound"] in ("", *BOUNDS, WORST_HALF)
 
 
 def _parse(report: bytes) -> dict[str, object]:
     try:
         document = parse_object(report, max_bytes=MAX_REPORT_BYTES)
         name = str(document.get("format"))
-        if name == FORMAT or not _ANY_FORMAT.fullmatch(name):
+        if name in (FORMAT, WORST_HALF_FORMAT) or not _ANY_FORMAT.fullmatch(name):
             validate_keys(document, "report", required=REPORT_KEYS, optional=document)
             return document
     except Invalid as error:
@@ -196,11 +204,31 @@ def _parse(report: bytes) -> dict[str, object]:
     raise Unknown(Reason.BAD_FORMAT, "the report is in the format of a later release", format=name[:64])
 
 
+def _get_format(bound: object) -> str:
+    return WORST_HALF_FORMAT if bound == WORST_HALF else FORMAT
+
+
+def _check_worst_half(document: dict[str, object], evaluation: Evaluation) -> None:
+    champion, challenger = _parse_rounds(document["championRounds"]), _parse_rounds(document["challengerRounds"])
+    _require(len(champion) == len(challenger), "report's rounds are not paired")
+    _require(len(champion) in ROUND_COUNTS, "report's rounds do not form batches")
+    _require(max(map(abs, champion + challenger)) <= MAX_SCORE_MICRO, "report's rounds are out of range")
+    for rounds, score in (champion, evaluation.champion_score), (challenger, evaluation.challenger_score):
+        _require(pool_scores(rounds) == score, "report's rounds have a different mean")
+    bound = compute_certified_bound(champion, challenger)
+    _require(bound == evaluation.gain_lower_bound, "report's bound does not follow from its rounds")
+
+
 def _check_rounds(rounds: object, mean: Micro) -> list[Micro]:
+    scores = _parse_rounds(rounds)
+    _require(mean_score(scores) == mean, "report's rounds have a different mean")
+    return scores
+
+
+def _parse_rounds(rounds: object) -> list[Micro]:
     integers = [Micro(score) for score in rounds if type(score) is int] if isinstance(rounds, list) else []
     _require(len(integers) >= MIN_ROUNDS, "report has too few rounds")
     _require(integers == rounds, "report's rounds are not integers")
-    _require(mean_score(integers) == mean, "report's rounds have a different mean")
     return integers
 
 

@@ -4,6 +4,9 @@
 
 On chain, losses are not negative and have six decimals, so the evaluator returns (value − best) × scale. Operators give
 the line no special meaning. Clients read it, without running the code, to show scores in the owner's unit.
+
+With `evaluator/7`, the line also has the owner's "goal", and the evaluator returns −asinh of that product's mean. If no
+best value is known, "best" is the goal itself.
 """
 
 import ast
@@ -29,12 +32,17 @@ class ScoreScale:
     name: str
     best: float
     scale: float
+    goal: float | None = None
 
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):
             why = "a metric's name has at most 40 letters, digits, spaces and characters of ()%/+^'-"
             raise Invalid(Reason.BAD_ARGUMENT, why)
-        if not (abs(self.best) < MAX_SCALE and 1 / MAX_SCALE < abs(self.scale) < MAX_SCALE):
+        if not (
+            abs(self.best) < MAX_SCALE
+            and abs(self.goal or 0) < MAX_SCALE
+            and 1 / MAX_SCALE < abs(self.scale) < MAX_SCALE
+        ):
             raise Invalid(Reason.BAD_ARGUMENT, "the metric's values are too large or too small: use another unit")
 
 
@@ -43,8 +51,11 @@ def find_score_scale(evaluator: bytes) -> ScoreScale | None:
     lines = _LINE.findall(evaluator)
     try:
         match ast.literal_eval(lines[-1].decode()) if lines else None:
-            case {"name": str(name), "best": float(best) | int(best), "scale": float(scale) | int(scale)}:
-                return ScoreScale(name, float(best), float(scale))
+            case {"name": str(name), "best": float(best) | int(best), "scale": float(scale) | int(scale), **rest}:
+                goal = rest.get("goal")
+                return ScoreScale(
+                    name, float(best), float(scale), float(goal) if isinstance(goal, int | float) else None
+                )
     except (Invalid, SyntaxError, ValueError, TypeError, OverflowError, MemoryError, RecursionError):
         return None
     return None

@@ -13,6 +13,9 @@ constant and compute a different confidence bound.
 
 `evaluator/5` is for competitions only, and adds the metric `subset_accuracy` to `evaluator/4`. `evaluator/6` adds
 more metrics, and smaller test sets.
+
+`evaluator/7` is a Python evaluator of a project with a goal. It imports EVALUATOR_7 in the same way, and is judged by
+`core.statistics.worst_half`, which has no significance level.
 """
 
 import re
@@ -34,24 +37,31 @@ EVALUATOR_3: Final = "evaluator/3"
 EVALUATOR_4: Final = "evaluator/4"
 EVALUATOR_5: Final = "evaluator/5"
 EVALUATOR_6: Final = "evaluator/6"
+EVALUATOR_7: Final = "evaluator/7"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
+OPT_IN_JSON_FORMATS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
+OPT_IN_EVALUATORS: Final = (*OPT_IN_JSON_FORMATS, EVALUATOR_7)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)  # `float32` covers `float32-large`
-JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
+JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_JSON_FORMATS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
 ALTERNATIVES: Final = {
     EVALUATOR_5: " (--metric mean-accuracy scores each tag on its own, and does not need it)",
     EVALUATOR_6: " (for the newest metrics, or fewer than 500 hidden rows)",
+    EVALUATOR_7: " (for a project with a goal)",
 }
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"
+GOAL_DECLARATION: Final = f"from {__name__} import EVALUATOR_7"
 # Only docstrings, comments and imports may come first. So a match is never inside a string, where earlier releases
 # would accept it. The empty alternatives keep Python before 3.11.5 from consuming part of a repetition that fails.
-_DECLARED: Final = re.compile(
+_AMONG_FIRST_IMPORTS: Final = (
     rb'(?:(?:"""(?:[^"\\]|\\.|"(?!"")|)*+"""|(?!%b\b)(?:import|from) [\w.,* ]++)?[ \t]*+(?:#[^\r\n]*+)?\r?\n|)*+%b\b'
-    % (2 * (re.escape(DECLARATION).encode(),)),
-    re.DOTALL,
+)
+_DECLARED: Final = re.compile(_AMONG_FIRST_IMPORTS % (2 * (re.escape(DECLARATION).encode(),)), re.DOTALL)
+_LATER_DECLARATION: Final = re.escape(f"from {__name__} import EVALUATOR_").encode() + rb"([7-9]|[1-9]\d{1,3})"
+_DECLARED_LATER: Final = re.compile(
+    _AMONG_FIRST_IMPORTS % (_LATER_DECLARATION.replace(b"(", b"(?:"), _LATER_DECLARATION), re.DOTALL
 )
 _LEVEL_LINE: Final = re.compile(rb"^LEVEL = (\d+\.?\d*(?:[eE]-\d+)?)", re.MULTILINE)
 
@@ -63,9 +73,25 @@ def find_format(evaluator: bytes) -> str:
 
 
 def find_opt_in_format(evaluator: bytes) -> str:
-    """Return the format that operators must have enabled for a JSON or Python evaluator, or "" if it needs none."""
-    name = EVALUATOR_3 if _DECLARED.match(evaluator) else find_format(evaluator)
-    return name if name in OPT_IN_EVALUATORS else ""
+    """Return the format that operators must have enabled for a JSON or Python evaluator, or "" if it needs none.
+
+    A Python evaluator can declare a format of a later release. Nobody can enable that, so operators abstain.
+    """
+    name = find_format(evaluator)
+    return name if name in OPT_IN_JSON_FORMATS else find_declared_format(evaluator)
+
+
+def find_declared_format(evaluator: bytes) -> str:
+    """Return the format that a Python evaluator declares by an import, or "" if it declares none."""
+    if _DECLARED.match(evaluator):  # first, because earlier releases see only this declaration
+        return EVALUATOR_3
+    later = _DECLARED_LATER.match(evaluator)
+    return f"evaluator/{int(later[1])}" if later else ""
+
+
+def has_goal(evaluator: bytes) -> bool:
+    """Return whether an evaluator is an `evaluator/7`, the format of projects with a goal."""
+    return find_declared_format(evaluator) == EVALUATOR_7
 
 
 def is_competition(document: Mapping[str, object]) -> bool:

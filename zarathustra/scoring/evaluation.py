@@ -21,7 +21,7 @@ from zarathustra.formats.engines import FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain  # noqa: TID251
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
-from zarathustra.formats.versions import find_level
+from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.scoring.holdout import validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.provenance import digest_losses
@@ -60,9 +60,15 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         return EvaluateResult(Code.INVALID, error.reason, scores, (), engine=engine, detail=detail)
 
     champion = tie_failed_rounds(champion, challenger)
-    level, is_plain = find_level(request.evaluator), has_plain_gain(request.evaluator)
     gain = await asyncio.to_thread(
-        compute_gain, champion, challenger, k=request.k, alpha_ppm=request.alpha_ppm, level=level, is_plain=is_plain
+        compute_gain,
+        champion,
+        challenger,
+        k=request.k,
+        alpha_ppm=request.alpha_ppm,
+        level=find_level(request.evaluator),
+        is_plain=has_plain_gain(request.evaluator),
+        is_worst_half=has_goal(request.evaluator),
     )
     digest = digest_losses((champion, challenger))
     return EvaluateResult(Code.VALID, None, champion.scores, challenger.scores, gain, engine, losses_digest=digest)

@@ -54,17 +54,19 @@ class EvaluateResult(_message.Message):
     def __init__(self, code: _Optional[int] = ..., reason: _Optional[str] = ..., champion_rounds: _Optional[_Iterable[int]] = ..., challenger_rounds: _Optional[_Iterable[int]] = ..., engine: _Optional[str] = ..., gain: _Optional[_Union[Gain, _Mapping]] = ..., detail: _Optional[str] = ..., losses_digest: _Optional[bytes] = ...) -> None: ...
 
 class Gain(_message.Message):
-    __slots__ = ("lower_bound", "other_bound", "is_approximate", "is_limited", "is_jackknife", "is_plain")
+    __slots__ = ("lower_bound", "other_bound", "is_approximate", "is_limited", "is_jackknife", "is_plain", "is_worst_half")
     LOWER_BOUND_FIELD_NUMBER: _ClassVar[int]
     OTHER_BOUND_FIELD_NUMBER: _ClassVar[int]
     IS_APPROXIMATE_FIELD_NUMBER: _ClassVar[int]
     IS_LIMITED_FIELD_NUMBER: _ClassVar[int]
     IS_JACKKNIFE_FIELD_NUMBER: _ClassVar[int]
     IS_PLAIN_FIELD_NUMBER: _ClassVar[int]
+    IS_WORST_HALF_FIELD_NUMBER: _ClassVar[int]
     lower_bound: int
     other_bound: int
     is_approximate: bool
     is_limited: bool
     is_jackknife: bool
     is_plain: bool
-    def __init__(self, lower_bound: _Optional[int] = ..., other_bound: _Optional[int] = ..., is_approximate: bool = ..., is_limited: bool = ..., is_jackknife: bool = ..., is_plain: bool = ...) -> None: ...
+    is_worst_half: bool
+    def __init__(self, lower_bound: _Optional[int] = ..., other_bound: _Optional[int] = ..., is_approximate: bool = ..., is_limited: bool = ..., is_jackknife: bool = ..., is_plain: bool = ..., is_worst_half: bool = ...) -> None: ...

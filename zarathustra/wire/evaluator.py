@@ -183,4 +183,11 @@ def _read_reason(code: str) -> Reason | LaterReason:
 
 def _decode_gain(message: evaluator_pb2.Gain) -> Gain:
     bounds = Micro(message.lower_bound), Micro(message.other_bound)
-    return Gain(*bounds, message.is_approximate, message.is_limited, message.is_jackknife, message.is_plain)
+    return Gain(
+        *bounds,
+        is_approximate=message.is_approximate,
+        is_limited=message.is_limited,
+        is_jackknife=message.is_jackknife,
+        is_plain=message.is_plain,
+        is_worst_half=message.is_worst_half,
+    )

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 import aiohttp
+from yarl import URL
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")  # where Kubernetes mounts it
 DEVELOPMENT_PREFIX: Final = "development-"  # of the key files from `devnet.keys`; dropped in a Secret
@@ -67,8 +68,9 @@ async def in_cluster(release: str) -> AsyncIterator[Cluster]:
     """Connect to the Kubernetes API with this pod's service account and namespace."""
     token, namespace = (ACCOUNT.joinpath(name).read_text().strip() for name in ("token", "namespace"))
     trust = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
+    host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ["KUBERNETES_SERVICE_PORT"]
     async with aiohttp.ClientSession(
-        f"https://{os.environ['KUBERNETES_SERVICE_HOST']}:{os.environ['KUBERNETES_SERVICE_PORT']}",
+        URL.build(scheme="https", host=host, port=int(port)),
         headers={"Authorization": f"Bearer {token}"},
         connector=aiohttp.TCPConnector(ssl=trust),
     ) as session:

@@ -22,6 +22,7 @@ from devnet.cluster import in_cluster, read_files
 from devnet.example import FOLDER
 from devnet.keys import derive_key
 from devnet.parts.funding import fund_account
+from devnet.published_ports import PORTAL_URL, use_published_ports
 from devnet.testnet import wait_until_answered
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import RewardStatus
@@ -42,9 +43,6 @@ from zarathustra.sdk.templates.folders import create_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.telemetry.log import configure_logging
 
-# The ports that compose publishes, and that the chart's notes forward.
-CHAIN_URL, STORE_URL, PORTAL_URL, UPLOAD_URL = (f"http://127.0.0.1:{port}" for port in (8545, 5001, 9107, 9108))
-RELAYER_URL: Final = "http://127.0.0.1:9111"
 PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
 ATTEMPT_BLOCKS: Final = 600  # on a busy machine, the services need minutes to start
 OPEN_BLOCKS: Final = 30 * 24 * 3600  # at least 30 days
@@ -103,9 +101,7 @@ async def prepare_guest(file: NetworkFile, folder: Path) -> None:
     folder.mkdir(mode=0o700, exist_ok=True)  # noqa: ASYNC240  # nothing else runs
     for name in ("network.json", "key.json"):  # left by an earlier run
         (folder / name).unlink(missing_ok=True)
-    outside = replace(file, rpc_urls=(CHAIN_URL,), ipfs_api_url=STORE_URL, upload_url=file.upload_url and UPLOAD_URL)
-    outside = replace(outside, relayers=(RELAYER_URL,) if file.relayers else ())
-    save_network(outside, folder / "network.json")
+    save_network(use_published_ports(file), folder / "network.json")
     save_ecdsa_keystore(folder / "key.json", derive_key("guest"), PASSWORD, cost=KeystoreCost.DEVELOPMENT)
     (folder / "password").write_text(PASSWORD)
     async with open_account(file.network, "guest") as guest:

@@ -2,7 +2,7 @@
 
 It writes `deployment.json`, the development keys, and each site's list of operators to `--directory`. With
 `--release`, it runs in a Kubernetes cluster and also stores them as Secrets and ConfigMaps of that Helm release. A
-network that has already been bootstrapped is left unchanged.
+network that has already been bootstrapped keeps its contracts and keys, and gets updated network files.
 """
 
 import argparse
@@ -28,6 +28,7 @@ from devnet.bootstrap import (
 from devnet.cluster import Cluster, in_cluster, read_files
 from devnet.keys import create_administrator_key, create_operator_keys, create_relayer_key, format_operators
 from devnet.parts.funding import LastingChain, fund_account, identify_chain
+from devnet.published_ports import use_published_ports
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.chain.abi import GOVERNANCE
@@ -42,12 +43,14 @@ from zarathustra.core.types import SetVersion
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.private_network import PRESET
-from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
 
 START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start, including image pulls
 POLL_SECONDS: Final = 1.0
 DEPLOYMENT: Final = "deployment.json"  # written last, so it marks a completed bootstrap
+NETWORK: Final = "network.json"
+PUBLIC_NETWORK: Final = "public-network.json"  # the website publishes it
 ENGINES: Final = (FLOAT32, EXACT)  # the default image has no torch, which the engine `cpu` needs
 # Competitions have the periods of a network on one server. Disputes stay optional, so `helm test` is paid in minutes.
 LASTING_PERIODS: Final = {
@@ -63,7 +66,7 @@ class Parts:
     """The endpoints of the external services, and the number of operators to register.
 
     `bootstrap_servers` is the first site's Kafka, and `other_brokers` are those of further sites. `gateway_urls` is
-    empty, or has one URL for each site.
+    empty, or has one URL for each site. The network file announces `formats`, and `engines` unless that is empty.
     """
 
     rpc_url: str
@@ -74,6 +77,8 @@ class Parts:
     other_brokers: Sequence[str] = ()
     gateway_urls: Sequence[str] = ()
     relayer_url: str = ""
+    engines: tuple[str, ...] = ()
+    formats: tuple[str, ...] = OPT_IN_FORMATS
 
     @property
     def brokers(self) -> tuple[str, ...]:
@@ -91,6 +96,9 @@ def main() -> int:
     parser.add_argument("--operators", type=int, default=3)
     parser.add_argument("--directory", type=Path, required=True, help="an existing folder")
     parser.add_argument("--release", help="also store the files in this cluster, for the named Helm release")
+    parser.add_argument("--network-config", default="network", help="that release's ConfigMap for the network files")
+    parser.add_argument("--engines", type=_split_names, default=(), help="the operators' engines, comma-separated")
+    parser.add_argument("--formats", type=_split_names, default=OPT_IN_FORMATS, help="their FORMATS; by default, all")
     arguments = parser.parse_args()
     first, *others = arguments.bootstrap_servers
     if (others or arguments.gateway_url) and len(arguments.gateway_url) != 1 + len(others):
@@ -104,16 +112,18 @@ def main() -> int:
         other_brokers=others,
         gateway_urls=arguments.gateway_url,
         relayer_url=arguments.relayer_url,
+        engines=arguments.engines,
+        formats=arguments.formats,
     )
     configure_logging("testnet", stream=sys.stdout)
     try:
-        asyncio.run(run(parts, arguments.directory, arguments.release))
+        asyncio.run(run(parts, arguments.directory, arguments.release, network_config=arguments.network_config))
     except Invalid as error:
         sys.exit(str(error))
     return 0
 
 
-async def run(parts: Parts, directory: Path, release: str | None) -> None:
+async def run(parts: Parts, directory: Path, release: str | None, *, network_config: str = "network") -> None:
     """Bootstrap the test network, unless an earlier run did.
 
     If `release` names a Helm release, the keys and the deployment file are also stored in the Kubernetes cluster.
@@ -121,7 +131,8 @@ async def run(parts: Parts, directory: Path, release: str | None) -> None:
     async with AsyncExitStack() as stack:
         cluster = None if release is None else await stack.enter_async_context(in_cluster(release))
         if cluster is not None and (files := await cluster.fetch_config("deployment")):
-            (directory / DEPLOYMENT).write_text(files[DEPLOYMENT], encoding="utf-8")
+            for name, text in files.items():
+                (directory / name).write_text(text, encoding="utf-8")
         async with HttpRpc([parts.rpc_url]) as rpc:
             async with asyncio.timeout(START_SECONDS):
                 await wait_until_answered(lambda: rpc.call("eth_chainId"))
@@ -134,6 +145,7 @@ async def run(parts: Parts, directory: Path, release: str | None) -> None:
             if cluster is not None and not is_founded:
                 await publish(cluster, parts, directory)
             await equip_services(parts, rpc, directory, cluster)
+        await update_network_files(parts, directory, cluster, network_config)
     get_logger().info("The network was founded before" if is_founded else "The network is founded")
 
 
@@ -143,6 +155,8 @@ async def equip_services(parts: Parts, rpc: Rpc, directory: Path, cluster: Clust
     if parts.other_brokers and deployment.gateways is None:
         raise Invalid(Reason.WRONG_DEPLOYMENT, NO_GATEWAYS)
     founders = (await ChainTaskReader(rpc, deployment).fetch_operator_set(SetVersion(1))).operators
+    if cluster is not None and len(founders) != parts.operators:
+        raise Invalid(Reason.BAD_SETTING, f"testnet.operators must stay {len(founders)}; to change it, {START_OVER}")
     files = {}
     for number, operators in enumerate(assign_to_sites(founders, len(parts.brokers)), start=1):
         files[f"site-{number}"] = directory / f"site-{number}"
@@ -151,6 +165,23 @@ async def equip_services(parts: Parts, rpc: Rpc, directory: Path, cluster: Clust
     if cluster is not None:
         await cluster.write("ConfigMap", "sites", files)
         await cluster.write("Secret", "relayer", read_files(directory / "relayer"))
+
+
+async def update_network_files(parts: Parts, directory: Path, cluster: Cluster | None, network_config: str) -> None:
+    """Announce the current formats, engines and services, to clients inside and outside the containers."""
+    previous = load_network_file(directory / NETWORK)
+    file = replace(
+        previous,
+        engines=parts.engines or previous.engines,
+        formats=parts.formats,
+        upload_url=parts.upload_url,
+        relayers=(parts.relayer_url,) if parts.relayer_url else (),
+    )
+    save_network(file, directory / NETWORK)
+    save_network(use_published_ports(file), directory / PUBLIC_NETWORK)
+    if cluster is not None:
+        await cluster.write("ConfigMap", "deployment", {name: directory / name for name in (DEPLOYMENT, NETWORK)})
+        await cluster.write("ConfigMap", network_config, {name: directory / name for name in (NETWORK, PUBLIC_NETWORK)})
 
 
 async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:
@@ -179,11 +210,7 @@ async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
         await publish_gateways(file.network, urls)
     for servers, own in zip(parts.brokers, sites, strict=True):
         await create_all_topics(servers, file.network.deployment, own)
-    if parts.relayer_url:
-        file = replace(file, relayers=(parts.relayer_url,))
-    if parts.upload_url:
-        file = replace(file, formats=OPT_IN_FORMATS, upload_url=parts.upload_url)
-    save_network(file, directory / "network.json")
+    save_network(file, directory / NETWORK)
     (directory / DEPLOYMENT).write_text(dump_record(record), encoding="utf-8")
 
 
@@ -194,7 +221,7 @@ async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
     """
     for name in ("administrator", *(f"operator-{number}" for number in _operator_numbers(parts))):
         await cluster.write("Secret", name, read_files(directory / name))
-    await cluster.write("ConfigMap", "deployment", {file: directory / file for file in (DEPLOYMENT, "network.json")})
+    await cluster.write("ConfigMap", "deployment", {file: directory / file for file in (DEPLOYMENT, NETWORK)})
 
 
 async def wait_until_answered(ask: Callable[[], Awaitable[object]]) -> None:
@@ -215,6 +242,10 @@ def _remove_leftover_keys(directory: Path) -> None:
     """Remove the keys of a run that was interrupted: no service has seen them."""
     for leftover in (*directory.glob("operator-*"), directory / "administrator"):
         shutil.rmtree(leftover, ignore_errors=True)
+
+
+def _split_names(text: str) -> tuple[str, ...]:
+    return tuple(text.replace(",", " ").split())
 
 
 def _operator_numbers(parts: Parts) -> range:

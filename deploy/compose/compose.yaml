@@ -124,9 +124,9 @@ x-site-3: &site-3
 x-demo-gateway: &demo-gateway
   TMPDIR: /var/lib/zarathustra
   PUBLIC_LISTEN: "0.0.0.0:9108"
-  PEER_NETWORKS: &private 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16 # Docker's networks
+  PEER_NETWORKS: &private 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7 # Docker's networks
 x-demo-performer: &demo-performer
-  FORMATS: evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3,architecture/4
+  FORMATS: evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,float32,architecture/2,architecture/3,architecture/4,architecture/5
   KEEPER_KEY_FILE: /run/operator/development-keeper.json
   KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
   KEEPER_SWEEP_BLOCKS: "5"
@@ -234,7 +234,7 @@ services:
   store-2: {<<: *store, profiles: [demo], volumes: ["store-2:/var/lib/zarathustra"]}
   store-3: {<<: *store, profiles: [demo], volumes: ["store-3:/var/lib/zarathustra"]}
 
-  founding: # contracts, operators, topics; does nothing if they exist
+  founding: # contracts, operators, topics; if they exist, it only updates the network files
     <<: *job
     profiles: [demo]
     depends_on:
@@ -277,8 +277,7 @@ services:
     environment:
       <<: *site-1
       DATABASE_URL: sqlite:////tmp/portal.sqlite # it reads the bus again after a start
-      PUBLIC_UPLOAD_URL: http://127.0.0.1:9108
-      PUBLIC_RELAYER_URLS: http://127.0.0.1:9111
+      NETWORK_FILE: /run/zarathustra/public-network.json
       RELAYER_URLS: http://demo-relayer:9100
       PEER_NETWORKS: *private
     networks: [default, relaying]

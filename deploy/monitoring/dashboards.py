@@ -5,6 +5,15 @@
 
 from deploy.monitoring.grafana import Dashboard, Panel
 
+# As in the alert ServiceDown, a container or Kubernetes service that has left service discovery counts for a day.
+SERVICES_DOWN = (
+    'count(up{job="zarathustra"} == 0'
+    ' or (last_over_time(up{job="zarathustra", service=""}[1d]) unless up{job="zarathustra"})'
+    ' or (group by (namespace, service) (last_over_time(up{job="zarathustra", service!=""}[1d]))'
+    ' unless group by (namespace, service) (up{job="zarathustra"})))'
+    ' or 0 * count(up{job="zarathustra"})'
+)
+
 
 def any_service(metric: str, labels: str = "") -> str:
     """Build a PromQL selector that matches a metric in every service."""
@@ -68,7 +77,7 @@ OPERATOR = Dashboard(
                 "Each line at 1 names a service, the dependency that it waits for, and the reason.",
                 {
                     "{{instance}} {{dependency}} {{reason}}": or_zero(any_service("waiting_for"), "validator"),
-                    "services that are down": 'sum(1 - up{job="zarathustra"})',
+                    "services that are down": SERVICES_DOWN,
                 },
             ),
             Panel(

@@ -13,6 +13,10 @@ MAY_HAVE_MOVED = (
     "If the network has moved, run `zarathustra network add PROFILE URL` with its new address. "
     "`zarathustra network list` shows your profiles."
 )
+UNTRUSTED_CERTIFICATE = (
+    "The server's TLS certificate could not be verified. If a private certificate authority issued it, set "
+    "SSL_CERT_FILE to that authority's root certificate. Otherwise it may have expired, or be for another name."
+)
 
 
 def find_status(error: ZarathustraError) -> int:
@@ -39,12 +43,22 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
 
 
 def _list_explanations(error: ZarathustraError) -> list[str]:
+    if _is_certificate_failure(error):
+        return [UNTRUSTED_CERTIFICATE, *getattr(error, "__notes__", ())]
     # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
     is_self_explaining = error.reason in (Reason.BAD_ARGUMENT, Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY)
     general = "" if is_self_explaining else error.reason.long
     general = "" if isinstance(error, Missing | Outage) else general
     moved = MAY_HAVE_MOVED if _is_connection_failure(error) else ""
     return [text for text in (general, moved, explain_revert(error), *getattr(error, "__notes__", ())) if text]
+
+
+def _is_certificate_failure(error: BaseException) -> bool:
+    """Return whether the error was caused, directly or not, by a TLS certificate that failed verification."""
+    from ssl import SSLCertVerificationError  # only on failure, to keep the start of every command fast
+
+    cause = error.__cause__
+    return cause is not None and (isinstance(cause, SSLCertVerificationError) or _is_certificate_failure(cause))
 
 
 def _is_connection_failure(error: ZarathustraError) -> bool:

@@ -39,7 +39,10 @@ async def test_interrupted_and_repeated_run_creates_only_one_network(kafka_boots
         assert network.relayers == (parts.relayer_url,)
 
         password = (tmp_path / "operator-1" / "development-password").read_text()
-        await run(parts, tmp_path, None)
+        await run(replace(parts, formats=(*network.formats, "evaluator/99")), tmp_path, None)  # a later release
+        public = load_network(tmp_path / "public-network.json")
+        assert public.formats == load_network(tmp_path / "network.json").formats == (*network.formats, "evaluator/99")
+        assert (public.rpc_urls, public.engines) == (("http://127.0.0.1:8545",), ("float32", "exact"))
         assert (tmp_path / "operator-1" / "development-password").read_text() == password
 
     async with Anvil() as empty:

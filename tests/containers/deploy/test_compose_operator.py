@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from devnet.contributor import CHAIN_URL, STORE_URL
+from devnet.published_ports import CHAIN_URL, STORE_URL
 from tests.kit.containers.newcomer import Newcomer
 from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run
 from tools.containers.packages import WORK

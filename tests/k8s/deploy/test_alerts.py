@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from deploy.monitoring.dashboards import SERVICES_DOWN
 from tests.kit.alerts import ALERTS, ALERTS_FILE, FIRST_EVENTS, GONE, HISTORIES, JOB, Series, count
 
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
@@ -31,6 +32,16 @@ def test_alert_fires_on_the_first_event_of_its_kind(tmp_path: Path) -> None:
 
 def test_service_down_alert_fires_when_a_service_leaves_discovery(tmp_path: Path) -> None:
     evaluate(tmp_path, {"ServiceDown": GONE})
+
+
+def test_dashboard_counts_failing_and_vanished_services_as_down(tmp_path: Path) -> None:
+    tests = []
+    for series, is_down in (*GONE, (HISTORIES["ServiceDown"].fires, True)):
+        samples = [{"labels": "{}", "value": 1 if is_down else 0}]
+        check = {"expr": SERVICES_DOWN, "eval_time": f"{STEPS}m", "exp_samples": samples}
+        tests.append(build_test("ServiceDown", series, "m", is_firing=is_down) | {"promql_expr_test": [check]})
+    (tmp_path / "panel.test").write_text(json.dumps({"tests": tests}))
+    run_promtool("test", "rules", tmp_path / "panel.test")
 
 
 def test_denylist_alert_covers_every_service_with_a_denylist(tmp_path: Path) -> None:

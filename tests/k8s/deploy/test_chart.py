@@ -26,10 +26,10 @@ from tests.kit.helm import (
 from tests.kit.paths import ROOT
 from tools.chart_package import package_chart
 from tools.pages.settings import SERVICES
-from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.http import SHUTDOWN_SECONDS
 from zarathustra.runtime.lifecycle import DRAIN_SECONDS
 from zarathustra.runtime.settings import list_variables
+from zarathustra.runtime.uploads import spool
 from zarathustra.runtime.version import VERSION
 
 TOGGLES = sorted((CHART / "ci").glob("*.yaml"))
@@ -117,9 +117,31 @@ def test_testnet_pods_request_less_than_one_core_in_total(rendered: dict[str, li
     assert sum(int(cpu.removesuffix("m")) if cpu.endswith("m") else 1000 * int(cpu) for cpu in requests) < 1000
 
 
-def test_testnet_performers_enable_every_format() -> None:
-    formats = yaml.safe_load(TESTNET.read_text())["services"]["performer"]["settings"]["FORMATS"]
-    assert set(formats.split(",")) == set(OPT_IN_FORMATS)
+@pytest.mark.parametrize("case", ["operator", "testnet", "website"])
+def test_scheduling_values_reach_every_pod_and_keep_its_selector(case: str) -> None:
+    values = CHART / "ci" / "scheduling.yaml"
+    affinity = yaml.safe_load(values.read_text())["serviceDefaults"]["affinity"]
+    objects = render(*CASES[case], values)
+    pods = [one if one["kind"] == "Pod" else one.get("spec", {}).get("template") for one in objects]
+    for pod in filter(None, pods):
+        labels = pod["metadata"]["labels"]
+        team = "scoring" if labels["app.kubernetes.io/component"] == "evaluator" else "staking"
+        assert (labels["example.org/team"], labels["app.kubernetes.io/name"]) == (team, "zarathustra")
+        assert (pod["spec"]["affinity"], pod["spec"]["priorityClassName"]) == (affinity, "operators")
+    kafka = dict(list_pods(objects))["net-kafka"]["containers"][0]["resources"]
+    assert (kafka["requests"]["memory"], kafka["limits"]["memory"]) == ("512Mi", "2Gi")
+
+
+@pytest.mark.parametrize("name", ["net-gateway", "net-dropbox"])
+def test_pod_requests_storage_for_unfinished_uploads(rendered: dict[str, list[Object]], name: str) -> None:
+    requests = dict(list_pods(rendered["every-service"]))[name]["containers"][0]["resources"]["requests"]
+    assert int(requests["ephemeral-storage"].removesuffix("Gi")) * 2**30 > spool.MAX_BYTES
+
+
+def test_storage_request_never_exceeds_the_users_limit(tmp_path: Path) -> None:
+    (values := tmp_path / "values.yaml").write_text("serviceDefaults: {resources: {limits: {ephemeral-storage: 2Gi}}}")
+    gateway = dict(list_pods(render(OPERATOR, values)))["net-gateway"]["containers"][0]
+    assert "ephemeral-storage" not in gateway["resources"]["requests"]
 
 
 @pytest.mark.parametrize(

@@ -145,7 +145,7 @@ class IdleCluster:
                 await self._report(path, phase="Running", podIP=str(next(self._addresses)))
         elif pod["status"]["phase"] == "Running" and not is_ready(pod) and self._has_dependencies(pod, pods):
             if pod["spec"]["restartPolicy"] == "Never":
-                await self._do_job(get_component(pod))
+                await self._do_job(pod)
                 await self._report(path, phase="Succeeded")
             else:
                 await self._report(path, conditions=[{"type": "Ready", "status": "True"}])
@@ -182,11 +182,14 @@ class IdleCluster:
             return ready >= {"chain", "store", "evaluator", "performer-1", "validator-1", "validator-2", "aggregator-1"}
         return self._has_topics and "kafka" in ready
 
-    async def _do_job(self, component: str) -> None:
+    async def _do_job(self, pod: Any) -> None:
+        component = get_component(pod)
         self._has_topics |= component in SETUP_JOBS
         if component == "founding":
             cluster = Cluster(self.api.session, NAMESPACE, RELEASE)
             await asyncio.gather(*(cluster.write(kind, name, {}) for kind in FOUNDED for name in FOUNDED[kind]))
+            options = dict(option.split("=", 1) for option in pod["spec"]["containers"][0]["args"][1:])
+            await cluster.write("ConfigMap", options["--network-config"], {})
 
 
 def _list_references(pod: Any) -> Iterator[tuple[str, str]]:

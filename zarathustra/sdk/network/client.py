@@ -136,7 +136,7 @@ async def open_client(
 def build_client(reader: Reader, sender: Sender) -> Client:
     """Build a client that sends its transactions through `sender`."""
     network = reader.network
-    has_node = bool(network.ipfs_api_url) and _can_write_to_ipfs()
+    has_node = bool(network.ipfs_api_url) and _can_write_to_ipfs(warns=not network.allows_local_gateways)
     return Client(
         reader=reader,
         sender=sender,
@@ -149,11 +149,16 @@ def build_client(reader: Reader, sender: Sender) -> Client:
 
 
 @cache
-def _can_write_to_ipfs() -> bool:
+def _can_write_to_ipfs(*, warns: bool) -> bool:
     """Return whether the IPFS client is installed, and warn once if not. Files then go straight to operators."""
-    if not (is_installed := find_spec("ipfshttpclient") is not None):
-        get_logger().warning(f"To upload files to the network file's IPFS node, run {build_install_hint('ipfs')}")
+    is_installed = find_spec("ipfshttpclient") is not None
+    if warns and not is_installed:
+        get_logger().warning(describe_missing_ipfs_client())
     return is_installed
+
+
+def describe_missing_ipfs_client() -> str:
+    return f"To upload files to the network file's IPFS node, run {build_install_hint('ipfs')}"
 
 
 async def log_intent(intent: Intent) -> None:

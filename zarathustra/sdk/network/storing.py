@@ -9,7 +9,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.gateways.replication import Replicas
 from zarathustra.gateways.uploads import GatewayUploader, build_named_upload
 from zarathustra.runtime.uploads.sender import PROXY_LIMIT
-from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.client import Client, describe_missing_ipfs_client
 from zarathustra.telemetry.log import get_logger
 
 NO_ROOM: Final = frozenset({Reason.STORE_FULL.code, Reason.OVERSIZE.code})
@@ -67,6 +67,18 @@ def _require_enough(client: Client, replicas: Replicas) -> None:
     try:
         replicas.require_enough("the project's files")
     except Retry as error:
+        if client.writer is None and client.reader.network.ipfs_api_url:
+            error.add_note(describe_missing_ipfs_client())
         if client.writer is None or error.details["answer"] in NO_ROOM:
             raise
-        get_logger(component="publish").warning("Keep your IPFS node online for the operators", error=str(error))
+        report_unreachable_gateways(client, error)
+
+
+def report_unreachable_gateways(client: Client, error: Retry) -> None:
+    """Warn that only the user's IPFS node has a file.
+
+    That is normal on a local test network: its gateways have container names, and the node is its operators' store.
+    """
+    log = get_logger(component="upload")
+    report = log.info if client.reader.network.allows_local_gateways else log.warning
+    report("Keep your IPFS node online for the operators", error=str(error))

@@ -42,6 +42,7 @@ from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.network.storing import report_unreachable_gateways
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
@@ -50,7 +51,6 @@ from zarathustra.sdk.submissions.retrying import retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 from zarathustra.store.unixfs import compute_cid
-from zarathustra.telemetry.log import get_logger
 
 REORGANISED_BLOCKS: Final = 128  # after a reorg, the commit may be in a block before the ticket's `drawn_at`
 
@@ -379,7 +379,7 @@ async def _store_model(client: Client, ticket: Ticket, content: bytes) -> None:
         try:
             await ProjectUploads(gateways, project_id).put_model(content, salt=ticket.salt)
         except Retry as error:
-            get_logger(component="upload").warning("Keep your IPFS node online for the operators", error=str(error))
+            report_unreachable_gateways(client, error)
 
 
 def read_saved_parameters(ticket: Ticket, path: Path) -> bytes:

@@ -3,7 +3,7 @@
 testnet: {enabled: true, contributor: true}
 engines: [float32, exact]
 
-operators:
+operators: # `testnet.operators` shortens or continues this list
   "1": {existingSecret: "{{ .Release.Name }}-operator-1"}
   "2": {existingSecret: "{{ .Release.Name }}-operator-2"}
   "3": {existingSecret: "{{ .Release.Name }}-operator-3"}
@@ -15,7 +15,7 @@ settings:
   IPFS_API_URL: "http://{{ .Release.Name }}-store:9100"
   GATEWAY_URL: "http://{{ .Release.Name }}-gateway:9100"
   OPERATORS: {configMap: "{{ .Release.Name }}-sites", key: site-1}
-  PEER_NETWORKS: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16 # operators that join run in the same cluster
+  PEER_NETWORKS: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7 # all gateways are in the cluster
   EVALUATOR_URL: "tcp:{{ .Release.Name }}-evaluator:9100"
 
 serviceDefaults:
@@ -46,6 +46,6 @@ services:
   evaluator: {resources: {requests: {cpu: 100m, memory: 256Mi}}}
   performer:
     resources: *small
-    settings: {FORMATS: "evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3,architecture/4", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}
+    settings: {SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}
   validator: {resources: *small}
   aggregator: {settings: {TAKEOVER_BLOCKS: "3"}}

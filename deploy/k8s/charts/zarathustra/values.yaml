@@ -23,7 +23,7 @@ listen: 0.0.0.0 # the address in the pods; "[::]" where they have IPv6 only
 #   DEPLOYMENT_FILE: {configMap: zarathustra-deployment, key: deployment.json}
 settings: {}
 
-# The `engines` of the network file. `helm test` checks that the evaluator has them.
+# The `engines` of the network file, which a test network announces. `helm test` checks that the evaluator has them.
 engines: []
 
 # Operators whose services run here, by a short name. `existingSecret` holds their keys and passwords. With a `tag` of
@@ -61,9 +61,13 @@ serviceDefaults:
   egress: true # false blocks all outgoing connections
   resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}
   runtimeClassName: ""
-  nodeSelector: {} # this and `tolerations` also place Kafka, the chain, the proxy, Jobs and tests
-  tolerations: []
   podAnnotations: {}
+  # These five also apply to Kafka, the chain, the proxy, Jobs and tests.
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  podLabels: {}
 
 services:
   indexer: {enabled: false} # only for a portal or a notifier on the same broker
@@ -118,7 +122,8 @@ services:
 
 # The operator's own Apache Kafka broker, at RELEASE-kafka:9092, with a Job that creates its topics. It needs the
 # gateway. It has no logins and relies on the network policy, so use a cluster that enforces policies.
-kafka: {enabled: false, image: "apache/kafka:4.3.1", size: 10Gi}
+# `resources` overrides its requests (200m, 512Mi) and its limit (1Gi), also in a test network. Its heap has 512 MiB.
+kafka: {enabled: false, image: "apache/kafka:4.3.1", size: 10Gi, resources: {}}
 
 storageClassName: "" # of all disks; empty: the cluster's default
 terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
@@ -166,7 +171,7 @@ monitoring: # for the Prometheus operator, and a Grafana that looks for ConfigMa
 
 testnet:
   enabled: false
-  operators: 3
+  operators: 3 # registered at the first install, so an upgrade cannot change it
   contributor: false # a Job that publishes the example project, wins a reward, and funds an account for you
   chain:
     blockSeconds: 4

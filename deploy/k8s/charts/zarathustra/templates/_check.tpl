@@ -1,6 +1,7 @@
 {{- /* Fails with one message that lists every missing or contradictory value, one per line. */ -}}
 {{- define "zarathustra.check" -}}
 {{- $wrong := printf "%s\n%s\n%s" (include "zarathustra.wrongNames" .) (include "zarathustra.wrongWorkloads" .) (include "zarathustra.wrongSite" .) -}}
+{{- $wrong = printf "%s\n%s" $wrong (include "zarathustra.wrongTestnet" .) -}}
 {{- $wrong = regexReplaceAll "\\s*\n\\s*" $wrong "\n" | trim -}}
 {{- if $wrong -}}
 {{- fail (printf "these values are wrong:\n%s\n" $wrong) -}}

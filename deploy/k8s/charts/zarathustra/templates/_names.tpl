@@ -3,11 +3,17 @@
 {{ printf "%s-%s" .root.Release.Name .name }}
 {{- end }}
 
-{{- /* A part's selector labels. Pods have no others, so a new chart version alone restarts none. */ -}}
+{{- /* A part's selector labels. */ -}}
 {{- define "zarathustra.selector" -}}
 app.kubernetes.io/name: zarathustra
 app.kubernetes.io/instance: {{ .root.Release.Name }}
 app.kubernetes.io/component: {{ .name }}
+{{- end }}
+
+{{- /* A pod's labels, with a service's `podLabels` as "own". They omit the chart's version, which would restart it. */ -}}
+{{- define "zarathustra.podLabels" -}}
+{{- $custom := .own | default .root.Values.serviceDefaults.podLabels | default dict -}}
+{{- merge (include "zarathustra.selector" . | fromYaml) $custom | toYaml -}}
 {{- end }}
 
 {{- define "zarathustra.labels" -}}
@@ -67,12 +73,28 @@ nodeSelector: {{- toYaml . | nindent 2 }}
 {{- with .spec.tolerations }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- with .spec.affinity }}
+affinity: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .spec.priorityClassName }}
+priorityClassName: {{ . | quote }}
+{{- end }}
 {{- with .root.Values.imagePullSecrets }}
 imagePullSecrets:
 {{- range . }}
   - name: {{ . }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{- /*
+Adds a request for /tmp; dict "resources" … "size" "1Gi". A user's request or limit wins: Kubernetes would reject a pod
+whose request exceeds its limit.
+*/ -}}
+{{- define "zarathustra.requestTemporaryStorage" -}}
+{{- if not (hasKey (.resources.limits | default dict) "ephemeral-storage") -}}
+  {{- $_ := merge .resources (dict "requests" (dict "ephemeral-storage" .size)) -}}
+{{- end -}}
 {{- end }}
 
 {{- /*
@@ -101,7 +123,7 @@ what it has; docs/older-releases.md says how to recreate it.
 {{- $existing | dig "spec" "podManagementPolicy" "Parallel" -}}
 {{- end }}
 
-{{- /* JSON {image, size} of the release's Kafka broker, or {} if it has none. Reused values may lack `kafka`. */ -}}
+{{- /* JSON {image, size, resources} of the release's Kafka broker, or {} if it has none. Reused values may lack `kafka`. */ -}}
 {{- define "zarathustra.broker" -}}
 {{- $own := .Values.kafka | default dict -}}
 {{- .Values.testnet.enabled | ternary .Values.testnet.kafka ($own.enabled | default false | ternary $own dict) | toJson -}}

@@ -5,7 +5,7 @@
 {{- $environment := include "zarathustra.environment" . | trim -}}
 {{- $sources := include "zarathustra.sources" . | trim -}}
 metadata:
-  labels: {{- include "zarathustra.selector" (dict "root" .root "name" .workload.name) | nindent 4 }}
+  labels: {{- include "zarathustra.podLabels" (dict "root" .root "name" .workload.name "own" $spec.podLabels) | nindent 4 }}
   {{- with $spec.podAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}

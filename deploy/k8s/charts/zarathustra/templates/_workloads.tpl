@@ -13,6 +13,7 @@ From values to workloads:
 {{- $root := . -}}
 {{- $known := .Files.Get "settings.json" | fromJson -}}
 {{- $host := .Values.listen | default "0.0.0.0" -}}
+{{- $running := include "zarathustra.operators" . | fromJson -}}
 {{- $list := list -}}
 {{- range $entry, $own := .Values.services -}}
   {{- $service := include "zarathustra.program" $entry -}}
@@ -20,8 +21,15 @@ From values to workloads:
   {{- if eq $entry "relayer-evaluator" -}}
     {{- $_ := set $spec "enabled" ($root.Values.services.relayer | default dict).enabled -}}
   {{- end -}}
+  {{- if has $service (list "gateway" "dropbox") -}}
+    {{- /* 4 GiB of unfinished uploads, and the container's logs */ -}}
+    {{- include "zarathustra.requestTemporaryStorage" (dict "resources" ($spec.resources | default dict) "size" "5Gi") -}}
+  {{- end -}}
+  {{- if and $root.Values.testnet.enabled (eq $service "performer") -}}
+    {{- $_ := mustMergeOverwrite $spec (dict "settings" (include "zarathustra.enabledFormats" $root | fromJson)) -}}
+  {{- end -}}
   {{- if $spec.enabled -}}
-    {{- $operators := ternary $root.Values.operators (dict "" dict) $spec.perOperator -}}
+    {{- $operators := ternary $running (dict "" dict) $spec.perOperator -}}
     {{- range $operator, $keys := $operators -}}
       {{- $name := ternary (printf "%s-%s" $entry $operator) $entry (ne $operator "") -}}
       {{- $builtIn := dict "HTTP_LISTEN" (printf "%s:9100" $host) "NODE_API_LISTEN" (printf "%s:9110" $host) -}}
@@ -52,6 +60,9 @@ From values to workloads:
       {{- end -}}
       {{- if and (eq $service "validator") ($root.Values.services.signer | default dict).enabled -}}
         {{- include "zarathustra.askSigner" (dict "root" $root "operator" $operator "spec" $spec "settings" $settings) -}}
+      {{- end -}}
+      {{- if and $root.Values.testnet.enabled (eq $service "portal") -}}
+        {{- include "zarathustra.publishNetworkFile" (dict "root" $root "settings" $settings) -}}
       {{- end -}}
       {{- $workload := dict "name" $name "service" $service "operator" $operator "spec" $spec "settings" $settings -}}
       {{- $list = append $list $workload -}}

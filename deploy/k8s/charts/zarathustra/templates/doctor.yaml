@@ -18,7 +18,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "zarathustra.name" $part }}
-  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+  labels: {{- include "zarathustra.podLabels" $part | nindent 4 }}
   annotations: {helm.sh/hook: test, helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
 spec:
   restartPolicy: Never
@@ -55,7 +55,7 @@ spec:
 {{- $names := dict "OPERATOR_KEY_FILE" "signing.json" "OPERATOR_KEY_PASSWORD" "password" -}}
 {{- $names = merge $names (dict "BLS_KEY_FILE" "voting.json" "KEEPER_KEY_FILE" "keeper.json") -}}
 - secret:
-    name: {{ tpl (index $root.Values.operators .workload.operator).existingSecret $root }}
+    name: {{ tpl (index (include "zarathustra.operators" $root | fromJson) .workload.operator).existingSecret $root }}
     items:
       {{- range $setting, $name := $names }}
       {{- with index $root.Values.operatorFiles $setting }}

@@ -15,7 +15,7 @@ spec:
     matchLabels: {{- include "zarathustra.selector" $part | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "zarathustra.selector" $part | nindent 8 }}
+      labels: {{- include "zarathustra.podLabels" $part | nindent 8 }}
     spec:
       automountServiceAccountToken: false
       {{- include "zarathustra.podCommon" . | nindent 6 }}
@@ -37,7 +37,12 @@ spec:
           readinessProbe: {tcpSocket: {port: kafka}, periodSeconds: 2}
           {{- include "zarathustra.containerSecurity" . | nindent 10 }}
           {{- $resources := dict "requests" (dict "cpu" "200m" "memory" "512Mi") "limits" (dict "memory" "1Gi") }}
-          resources: {{- mustMergeOverwrite (deepCopy .Values.serviceDefaults.resources) $resources | toYaml | nindent 12 }}
+          {{- $resources = mustMergeOverwrite (deepCopy .Values.serviceDefaults.resources) $resources }}
+          {{- range list (.Values.kafka | default dict) $broker }}
+            {{- $resources = mustMergeOverwrite $resources (deepCopy (.resources | default dict)) }}
+          {{- end }}
+          {{- include "zarathustra.requestTemporaryStorage" (dict "resources" $resources "size" "1Gi") }}
+          resources: {{- toYaml $resources | nindent 12 }}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
             - {name: configuration, mountPath: /run/kafka}

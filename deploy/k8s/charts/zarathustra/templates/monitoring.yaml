@@ -12,7 +12,14 @@ metadata:
 spec:
   jobLabel: app.kubernetes.io/name
   selector: {matchLabels: {app.kubernetes.io/name: zarathustra, app.kubernetes.io/instance: {{ $.Release.Name }}}}
-  endpoints: [{port: http, interval: {{ .interval }}}]
+  endpoints:
+    {{- $interval := .interval }}
+    {{- range ternary (list "http" "rpc") (list "http") $.Values.testnet.enabled }}
+    - port: {{ . }}
+      interval: {{ $interval }}
+      relabelings: # alerts and dashboards show `instance`, which would be an IP address
+        - {action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+    {{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.prometheusRule }}

@@ -20,7 +20,11 @@ spec:
     {{- end }}
     {{- with .Values.networkPolicy.metricsFrom }}
     - from: {{- toYaml . | nindent 8 }}
-      ports: [{port: 9100}]
+      ports:
+        - {port: 9100}
+        {{- if and $.Values.testnet.enabled $.Values.monitoring.serviceMonitor.enabled }}
+        - {port: 8545} # the test chain serves its metrics beside its RPC
+        {{- end }}
     {{- end }}
 ---
 apiVersion: networking.k8s.io/v1

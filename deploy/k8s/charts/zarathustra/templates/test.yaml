@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "zarathustra.name" $part }}
-  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+  labels: {{- include "zarathustra.podLabels" $part | nindent 4 }}
   annotations: {helm.sh/hook: test, helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
 spec:
   restartPolicy: Never

@@ -12,7 +12,7 @@
 activeDeadlineSeconds: 1800
 template:
   metadata:
-    labels: {{- include "zarathustra.labels" . | nindent 6 }}
+    labels: {{- include "zarathustra.podLabels" . | nindent 6 }}
   spec:
     restartPolicy: Never
     automountServiceAccountToken: false

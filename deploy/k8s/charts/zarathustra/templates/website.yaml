@@ -75,7 +75,7 @@ spec:
     matchLabels: {{- $selector | nindent 6 }}
   template:
     metadata:
-      labels: {{- $selector | nindent 8 }}
+      labels: {{- include "zarathustra.podLabels" $part | nindent 8 }}
       annotations: {checksum/caddyfile: {{ include "zarathustra.caddyfile" . | sha256sum | quote }}}
     spec:
       automountServiceAccountToken: false

@@ -18,7 +18,7 @@ spec:
     matchLabels: {{- include "zarathustra.selector" $part | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "zarathustra.selector" $part | nindent 8 }}
+      labels: {{- include "zarathustra.podLabels" $part | nindent 8 }}
     spec:
       automountServiceAccountToken: false
       {{- include "zarathustra.podCommon" . | nindent 6 }}

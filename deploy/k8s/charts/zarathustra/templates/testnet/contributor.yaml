@@ -11,7 +11,7 @@ RELEASE-guest. Like the founding Job, it runs in each revision and repeats nothi
 backoffLimit: 3
 template:
   metadata:
-    labels: {{- include "zarathustra.labels" (dict "root" . "name" "contributor") | nindent 6 }}
+    labels: {{- include "zarathustra.podLabels" (dict "root" . "name" "contributor") | nindent 6 }}
   spec:
     restartPolicy: Never
     serviceAccountName: {{ include "zarathustra.name" (dict "root" . "name" "founding") }}
@@ -33,5 +33,5 @@ template:
           - {name: deployment, mountPath: /run/zarathustra, readOnly: true}
     volumes:
       - {name: tmp, emptyDir: {}}
-      - {name: deployment, configMap: {name: {{ .Release.Name }}-deployment}}
+      - {name: deployment, configMap: {name: {{ .Release.Name }}-{{ include "zarathustra.networkConfig" . }}}}
 {{- end }}

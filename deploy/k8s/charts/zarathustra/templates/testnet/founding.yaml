@@ -1,7 +1,7 @@
 {{- if .Values.testnet.enabled }}
 {{- /*
 Deploys the contracts, registers the operators and creates the topics. Keys and deployment become Secrets and a
-ConfigMap; the services' pods wait for these. It runs again in each upgrade, and then finds the network there.
+ConfigMap; the services' pods wait for these. It runs again in each upgrade, and then updates the network files.
 */ -}}
 {{- $part := dict "root" . "name" "founding" }}
 {{- $name := include "zarathustra.name" $part }}
@@ -35,7 +35,7 @@ subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Name
 backoffLimit: 3
 template:
   metadata:
-    labels: {{- include "zarathustra.labels" (dict "root" . "name" "founding") | nindent 6 }}
+    labels: {{- include "zarathustra.podLabels" (dict "root" . "name" "founding") | nindent 6 }}
   spec:
     restartPolicy: Never
     serviceAccountName: {{ .Release.Name }}-founding
@@ -48,16 +48,8 @@ template:
           - devnet.testnet
           - --rpc-url=http://{{ .Release.Name }}-chain:8545
           - --bootstrap-servers={{ .Release.Name }}-kafka:9092
-          - --ipfs-url=http://{{ .Release.Name }}-store:9100
-          {{- if (.Values.services.relayer | default dict).enabled }}
-          - --relayer-url=http://{{ .Release.Name }}-relayer:9100
-          {{- end }}
-          {{- if (.Values.services.gateway | default dict).enabled }}
-          - --gateway-url=http://{{ .Release.Name }}-gateway:9108
-          - --upload-url=http://{{ .Release.Name }}-gateway:9108
-          {{- else if .Values.services.dropbox.enabled }}
-          - --upload-url=http://{{ .Release.Name }}-dropbox:9100
-          {{- end }}
+          {{- include "zarathustra.announced" . | nindent 10 }}
+          - --network-config={{ include "zarathustra.networkConfig" . }}
           - --operators={{ .Values.testnet.operators }}
           - --directory=/var/lib/founding
           - --release={{ .Release.Name }}

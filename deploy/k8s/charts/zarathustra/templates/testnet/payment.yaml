@@ -5,7 +5,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "zarathustra.name" $part }}
-  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+  labels: {{- include "zarathustra.podLabels" $part | nindent 4 }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "1"

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from math import asinh, floor, log10, sinh
+from math import asinh, expm1, floor, log10, sinh
 from typing import Final
 
 from zarathustra.core.errors import Invalid
@@ -95,7 +95,7 @@ class Measure:
         """Convert an on-chain score to the metric's usual value."""
         if self.goal is None:
             return self.factor * score / ONE + self.offset
-        return self.factor * sinh(min(max(score / ONE, -MAX_EXPONENT), MAX_EXPONENT)) + self.offset
+        return self.factor * _to_distance(score) + self.offset
 
     def to_score(self, value: float) -> Micro:
         """Convert a value of the metric to the nearest on-chain score."""
@@ -137,9 +137,33 @@ class Measure:
         """Format a score that was rounded to `step` millionths, with the metric's name, such as "RMSE 23,400"."""
         return f"{self.name} {format_number(self.to_value(score), self.to_value(step))}"
 
-    def format_gain(self, gain: int) -> str:
-        """Format a difference of scores in the metric's unit. An improvement is positive, also for a loss."""
-        return format_number(convert_gain(gain, self.factor))
+    def format_goal(self) -> str:
+        """Format the goal with the metric's name, such as "loss 0.001000"; empty if there is no goal."""
+        if self.goal is None:
+            return ""
+        return f"{self.name} {format_number(self.goal, digits=count_digits(self.goal, self.offset))}"
+
+    def format_change(self, start: int, end: int) -> str:
+        """Format two scores with enough digits to tell them apart, such as "loss 0.02000 → 0.01000"."""
+        before, after = self.to_value(start), self.to_value(end)
+        digits = count_digits(before, after)
+        return f"{self.name} {format_number(before, digits=digits)} → {format_number(after, digits=digits)}"
+
+    def to_gain(self, gain: int, start: int) -> float:
+        """Convert a gain over the score `start` to the metric's unit. An improvement is positive, also for a loss."""
+        if self.goal is None:
+            return convert_gain(gain, self.factor)
+        return abs(self.factor) * (_to_distance(start + gain) - _to_distance(start))
+
+    def format_gain(self, gain: int, start: int | None = None) -> str:
+        """Format a difference of scores in the metric's unit. An improvement is positive, also for a loss.
+
+        In a project with a goal, pass the champion's score as `start`. Without it, the result is approximate, and a
+        percentage of the distance to the best value if the project pays for ratios.
+        """
+        if start is None and self.pays_for_ratios:
+            return f"about {-100 * expm1(min(-gain / ONE, MAX_EXPONENT)):z.3g}%"
+        return format_number(self.to_gain(gain, start or 0))
 
 
 @dataclass(frozen=True)
@@ -161,6 +185,11 @@ class Ceilings:
         """Describe the size and compute limits in one phrase."""
         work = f"{self.max_work:,} work per sample (about {float(f'{self.milliseconds:.2g}'):,g} ms on one core)"
         return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
+
+
+def _to_distance(score: int) -> float:
+    """Undo the asinh in the score of a project with a goal."""
+    return sinh(min(max(score / ONE, -MAX_EXPONENT), MAX_EXPONENT))
 
 
 def convert_gain(gain: int, factor: float) -> float:

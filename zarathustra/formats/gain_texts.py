@@ -1,0 +1,108 @@
+"""Sentences on a continuous project's gains, rewards and misses, in the owner's unit. All clients share them."""
+
+from typing import Final, NamedTuple, Protocol
+
+from zarathustra.core.formatting.amounts import ETH, Token
+from zarathustra.core.project import RewardRule
+from zarathustra.core.statistics.worst_half import ROUND_COUNTS, get_batching
+from zarathustra.formats.measures import ONE, Measure
+
+LINEAR_STEP: Final = ONE // 10  # without a best value, about a tenth of the way from the baseline to the goal
+REWARD_DIGITS: Final = 3
+
+
+class RewardTerms(Protocol):
+    """The terms that turn a gain into a reward, as in `Terms`, `ProjectParams` and `StoredProject`."""
+
+    @property
+    def min_gain(self) -> int: ...
+    @property
+    def reward_rule(self) -> RewardRule: ...
+    @property
+    def reward_rate(self) -> int: ...
+    @property
+    def max_reward(self) -> int: ...
+
+
+class Step(NamedTuple):
+    """An example of an improvement: the new score, and its reward if the test proves the whole gain."""
+
+    score: int
+    reward: int
+    is_halving: bool
+
+
+def describe_next_step(measure: Measure, score: int, terms: RewardTerms, token: Token = ETH) -> str:
+    """Say what the next step from a champion's score earns, such as "loss 0.02000 → 0.01000 earns up to 0.1 ETH"."""
+    step = find_next_step(measure, score, terms)
+    return f"{measure.format_change(score, step.score)} earns up to {token.format(step.reward)}"
+
+
+def find_next_step(measure: Measure, score: int, terms: RewardTerms) -> Step:
+    """Return the next halving of the distance to the best value, or a fixed step if no best value lies ahead.
+
+    The step is at least the minimum improvement, and ends where the maximum reward is reached. Its reward is rounded up
+    to three digits.
+    """
+    if terms.reward_rule is RewardRule.FIXED:
+        return Step(score + terms.min_gain, terms.max_reward, is_halving=False)
+    halving = None
+    if measure.best is not None and score < measure.best:
+        halfway = (measure.to_value(score) + measure.to_value(measure.best)) / 2
+        halving = measure.to_score(halfway) - score
+    full_gain = -(-terms.max_reward // max(terms.reward_rate, 1))
+    gain = max(terms.min_gain, min(LINEAR_STEP if halving is None else halving, full_gain))
+    reward = min(_round_up(terms.reward_rate * gain), terms.max_reward)
+    return Step(score + gain, reward, is_halving=gain == halving)
+
+
+def compute_progress(measure: Measure, baseline: int, champion: int) -> int:
+    """Return the percentage of the way from the baseline to the goal, on the scale that the project pays on."""
+    if measure.has_reached_goal(champion):
+        return 100
+    if measure.goal is None or champion <= baseline:
+        return 0
+    return 100 * (champion - baseline) // (measure.to_score(measure.goal) - baseline)
+
+
+def describe_pay(measure: Measure) -> str:
+    """Say how the rewards of a project with a goal depend on the gain."""
+    if not measure.pays_for_ratios:
+        return f"Equal gains in {measure.name} earn about the same."
+    distance = measure.name if measure.offset == 0 else f"distance to {measure.name} {measure.offset:.15g}"
+    return f"Every halving of the {distance} earns about the same, and less as the goal is reached and passed."
+
+
+def describe_deciding_batches(rounds: int) -> str:
+    """Name the part of the test on which a project with a goal measures a model's proven gain."""
+    if rounds not in ROUND_COUNTS:  # the contracts accept any number
+        return "the test batches on which it compares worst"
+    batching = get_batching(rounds)
+    return f"the {batching.deciding} of {batching.batches} test batches on which it compares worst"
+
+
+def format_proven_gain(measure: Measure, bound: int, champion: int) -> str:
+    """Format a verdict's `gain_lower_bound`. With a goal, a bound of 0 or less says only that no gain is proven."""
+    return "none" if measure.goal is not None and bound <= 0 else measure.format_gain(bound, champion)
+
+
+def explain_miss(measure: Measure, *, champion: int, challenger: int, bound: int) -> str:
+    """Say why a model of a continuous project got NOT_IMPROVED. `bound` is the verdict's `gain_lower_bound`."""
+    change = f" ({measure.format_change(champion, challenger)})" if measure.kind else ""
+    if challenger <= champion:
+        return f"The model is no better than the champion{change}."
+    if bound > 0:
+        proven = f" of {measure.format_gain(bound, champion)}" if measure.kind else ""
+        return f"The model is better{change}, but its proven gain{proven} is below the project's minimum."
+    if measure.goal is None:
+        return f"The model is better on average{change}, but the test could not tell that gain from luck."
+    return (
+        f"The model is better on average{change}, but not on the test batches where it compares worst, which decide. "
+        "Either the gain is smaller than the test's noise, or it comes from a few batches, as when a rare failure is "
+        "repaired."
+    )
+
+
+def _round_up(amount: int) -> int:
+    step: int = 10 ** max(0, len(str(amount)) - REWARD_DIGITS)
+    return -(-amount // step) * step

@@ -19,6 +19,9 @@ file's arrays. `versions` shows how a file declares `evaluator/3` to get a const
 With `architecture/4`, an evaluator is *extended*, so that code written for the owner's torch module runs unchanged. It
 may import more (see `python_imports`), pass booleans and empty batches, and write to the model's outputs.
 
+An `evaluator/7` is an extended evaluator that returns one score per round, and may import `random`. With
+`HANDLES_NON_FINITE = True`, it receives the model's NaN and infinite outputs, which otherwise make the model invalid.
+
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """
 
@@ -29,6 +32,7 @@ from dataclasses import dataclass
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
+from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.formats import versions
 from zarathustra.formats.architecture import CPU, EXACT, Architecture
 from zarathustra.formats.engines import get_engine_or_cpu
@@ -42,6 +46,7 @@ from zarathustra.formats.python_imports import (
     ALLOWED_IMPORTS,
     EXACT_IMPORTS,
     EXTENDED_IMPORTS,
+    GOAL_IMPORTS,
     is_scipy,
     iter_imports,
     remove_unreachable_blocks,
@@ -60,7 +65,7 @@ class PythonEvaluator:
     """The settings that a Python evaluator declares. `loss_range` is None if it returns one score per round.
 
     `has_data` is true if the file names a data set, and `has_solvers` if it imports SciPy. `calls` is 0 if CALLS is not
-    set, and `difference_range` is 0 if there is no limit.
+    set, and `difference_range` is 0 if there is no limit. `has_goal` is true for an `evaluator/7`.
     """
 
     samples: int
@@ -70,6 +75,8 @@ class PythonEvaluator:
     difference_range: float = 0.0
     has_solvers: bool = False
     is_extended: bool = False
+    has_goal: bool = False
+    handles_non_finite: bool = False
 
     @property
     def max_samples_per_round(self) -> int:
@@ -88,6 +95,8 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
     Raises Invalid with the reason for which operators would reject it.
     """
     evaluator = parse_project_evaluator(architecture, raw)
+    if evaluator.has_goal:
+        get_batching(rounds)
     if evaluator.has_data:
         validate_public_rows(architecture)
     calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
@@ -113,9 +122,15 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool =
     tree, is_bit_exact = _parse(raw), get_engine_or_cpu(engine).is_bit_exact
     imports = dict(iter_imports(remove_unreachable_blocks(tree) if is_extended else tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
+    has_goal = versions.has_goal(raw)
+    if has_goal and not is_extended:
+        raise _invalid(f"{versions.EVALUATOR_7} needs architecture/4 or later")
     basic_imports = EXACT_IMPORTS if is_bit_exact else ALLOWED_IMPORTS
-    validate_imports(imports, EXTENDED_IMPORTS if is_extended else basic_imports)
+    extended_imports = GOAL_IMPORTS if has_goal else EXTENDED_IMPORTS
+    validate_imports(imports, extended_imports if is_extended else basic_imports)
     constants = dict(_iter_constants(tree, list_extended_constants(raw) if is_extended else CONSTANTS))
+    if has_goal and constants.keys() & {"LOSS_RANGE", "DIFFERENCE_RANGE"}:
+        raise _invalid(f"{versions.EVALUATOR_7} has no LOSS_RANGE or DIFFERENCE_RANGE: clip the losses in evaluate")
     if constants.get("DATA") != find_named_cid(raw):
         raise _invalid('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
@@ -133,12 +148,22 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool =
         difference_range=_parse_range("DIFFERENCE_RANGE", constants, loss_range or 0.0) or 0.0,
         has_solvers=any(map(is_scipy, imports)),
         is_extended=is_extended,
+        has_goal=has_goal,
+        handles_non_finite=has_goal and declares_non_finite(tree),
     )
 
 
 def list_extended_constants(raw: bytes) -> frozenset[str]:
     """Return the names that are settings in an extended evaluator. Scientific code often has its own GRID or DATA."""
     return CONSTANTS - ({"GRID"} if find_named_cid(raw) else {"GRID", "DATA"})
+
+
+def declares_non_finite(tree: ast.Module) -> bool:
+    """Return a file's HANDLES_NON_FINITE, which is False by default. Raises Invalid unless it is a literal boolean."""
+    value = dict(_iter_constants(tree, {"HANDLES_NON_FINITE"})).get("HANDLES_NON_FINITE", False)
+    if not isinstance(value, bool):
+        raise _invalid("HANDLES_NON_FINITE must be True or False")
+    return value
 
 
 def _parse(raw: bytes) -> ast.Module:

@@ -38,9 +38,11 @@ _SCIPY: Final = (
 EXTENDED_IMPORTS: Final = EXACT_IMPORTS.union(
     _STANDARD, (f"numpy.{name}" for name in _NUMPY), ["scipy"], (f"scipy.{name}" for name in _SCIPY)
 )
+GOAL_IMPORTS: Final = EXTENDED_IMPORTS | {"random"}  # with `evaluator/7`
 
 _REMEDIES: Final = {
-    **dict.fromkeys(("random", "secrets", "uuid"), "sample from the argument `rng`, which is a NumPy Generator"),
+    "random": "sample from the argument `rng`, which is a NumPy Generator, or create the project with a goal",
+    **dict.fromkeys(("secrets", "uuid"), "sample from the argument `rng`, which is a NumPy Generator"),
     **dict.fromkeys(("torch", "jax", "tensorflow"), "compute with NumPy, because `model` takes and returns its arrays"),
     **dict.fromkeys(("time", "datetime"), "remove it, because a score must not depend on the clock"),
     **dict.fromkeys(("os", "sys", "io", "pathlib", "pickle"), "operators run this file without access to any other"),

@@ -20,7 +20,7 @@ from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_arc
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, prepare_python  # noqa: TID251
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.sandbox.worker import Read
+from zarathustra.scoring.float32.graph import NonFiniteGraph
 from zarathustra.scoring.jobs import (
     MEASURED,
     Call,
@@ -83,7 +83,7 @@ class Dispatcher:
         self._skips_failed_rounds = False
         self._asked: ModelCallHandler | None = None
 
-    def answer(self, read: Read) -> bytes:
+    def answer(self, read: Callable[[int], bytes]) -> bytes:
         """Read and handle the next request. If scoring fails, the response carries the reason code."""
         question = read_request(read, self._unload)
         try:
@@ -140,6 +140,9 @@ class Dispatcher:
         architecture = self._parse(job.architecture)
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
         graph, tensors = read_model(architecture, job.parameters, job.base)
+        if declared.handles_non_finite:  # its format always has the float32 engine
+            model = NonFiniteGraph(graph, tensors)
+            return _PythonModel(graph, declared, lambda samples, _: model.run(samples))
         return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
 
     def _set_model_call_budget(self, model: _PythonModel, rounds: int) -> bytes:

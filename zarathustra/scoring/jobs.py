@@ -12,7 +12,7 @@ response 1 u8 | quantum, largest loss, largest difference, u64 each | is jackkni
          0 u8 | reason code, ASCII                                    error: the model cannot be scored
          2 u8 | samples u32 | loss range f64, 0 for none | has data u8 | calls u32, 0 for none declared |
          difference range f64, 0 for none | imports scipy u8 |
-         is extended u8                                               the parent must run the Python evaluator
+         is extended u8 | has a goal u8 | handles non-finite u8       the parent must run the Python evaluator
          3 u8 | engine, ASCII
          4 u8 | measurements, f64                                     a slice of a hidden test set
 greeting {"engine": "engine name", "float32": "name of the float32 engine"}  or  {"message": "the cause"}
@@ -20,7 +20,7 @@ greeting {"engine": "engine name", "float32": "name of the float32 engine"}  or 
 
 import struct
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import astuple, dataclass, replace
 
 import numpy as np
 
@@ -40,7 +40,7 @@ PART_HEADER = struct.Struct("<BI")
 RUN_HEADER = struct.Struct("<BQQQ?QH")
 INTEGER = np.dtype("<i8")
 RUN, REFUSAL, PYTHON, ENGINE, MEASURED = 1, 0, 2, 3, 4
-PYTHON_ANSWER = struct.Struct("<BId?Id??")
+PYTHON_ANSWER = struct.Struct("<BId?Id????")
 MAX_ENGINE_ANSWER_BYTES = 64
 MAX_ENGINE_LENGTH = 200  # shares the report's 4 KiB with the round scores
 
@@ -160,8 +160,8 @@ def encode_error_response(reason: Reason) -> bytes:
 
 def encode_evaluator_settings(declared: PythonEvaluator) -> bytes:
     """Encode the worker response that tells the parent to run a Python evaluator with these settings."""
-    beside = declared.has_data, declared.calls, declared.difference_range, declared.has_solvers, declared.is_extended
-    return PYTHON_ANSWER.pack(PYTHON, declared.samples, declared.loss_range or 0.0, *beside)
+    samples, loss_range, *beside = astuple(declared)
+    return PYTHON_ANSWER.pack(PYTHON, samples, loss_range or 0.0, *beside)
 
 
 def encode_engine(engine: str) -> bytes:

@@ -62,7 +62,7 @@ class Graph:
 
     def _compute_columns(self, samples: Samples) -> dict[str, Columns]:
         outputs = self.compute(samples).items()
-        return {name: _require_finite(x).astype(np.float64, "C").reshape(len(x), -1) for name, x in outputs}
+        return {name: _to_columns(_require_finite(x)) for name, x in outputs}
 
     def compute(self, samples: Samples) -> dict[str, Array]:
         """Return the outputs of one batch in their own shapes. They may hold NaN or infinity."""
@@ -103,6 +103,17 @@ class Graph:
         with np.errstate(all="ignore"):
             losses = [compute_cross_entropies(self._kernels, chunks, rows[block], tokens[block]) for block in blocks]
         return _require_finite(np.concatenate(losses))
+
+
+class NonFiniteGraph(Graph):
+    """A graph that returns NaN and infinite outputs instead of rejecting them.
+
+    Every NaN gets the same bits. CPUs differ in a NaN's sign, which `np.copysign` would turn into different scores.
+    """
+
+    def _compute_columns(self, samples: Samples) -> dict[str, Columns]:
+        outputs = self.compute(samples).items()
+        return {name: _to_columns(np.where(np.isnan(x), np.nan, x)) for name, x in outputs}
 
 
 def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array, tokens: Tokens) -> Columns:
@@ -147,6 +158,10 @@ def _build_chunked_output_layer(layer: Layer) -> list[Run]:
 
 def _slice_vocabulary_chunk(start: int, logits: Array) -> Array:
     return logits[:, start : start + VOCABULARY_CHUNK]
+
+
+def _to_columns(values: NDArray[Any]) -> Columns:
+    return values.astype(np.float64, "C").reshape(len(values), -1)
 
 
 def _require_finite(values: NDArray[Any]) -> NDArray[Any]:

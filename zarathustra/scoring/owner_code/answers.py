@@ -66,6 +66,6 @@ class ModelCallHandler:
 
 def _restore(output: Array, count: int, returned: BatchType) -> Array:
     """Give a flattened output the shape and type that the model returns. Floats stay float64."""
-    if returned.dtype != "float32":  # the result of a cast that overflows would depend on the CPU
-        output = output.clip(-MAX_INTEGER, MAX_INTEGER).astype(returned.dtype)
+    if returned.dtype != "float32":  # casting NaN or a huge value would depend on the CPU
+        output = np.where(np.isnan(output), 0, output).clip(-MAX_INTEGER, MAX_INTEGER).astype(returned.dtype)
     return output.reshape(count, *returned.shape)

@@ -2,7 +2,7 @@
 
     parent → child   job: random generator key 16 B | samples u32 | loss range f64, 0 for none |
                           row assignment key 16 B | round u16 | rounds u16, 0 for no assignment | is extended u8 |
-                          length of the evaluator's file u32 | the file | its data set, if it has one
+                          has a goal u8 | length of the evaluator's file u32 | the file | its data set, if it has one
     child → worker   CALL     noise u8 | arrays       noise is 1 for the stability check
     worker → child   OUTPUT   arrays
                      REFUSAL  reason code, ASCII      the model produced no output
@@ -26,7 +26,7 @@ from zarathustra.formats.python_evaluator import MAX_CALLS
 from zarathustra.scoring.jobs import INTEGER
 from zarathustra.scoring.metrics import Round
 
-JOB_HEADER = struct.Struct("<16sId16sHH?I")
+JOB_HEADER = struct.Struct("<16sId16sHH??I")
 MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
 
 
@@ -72,6 +72,7 @@ class RoundJob:
     deal: Deal | None = None
     calls: int = MAX_CALLS  # maximum number of model calls, enforced by the parent
     is_extended: bool = False  # see `formats.python_evaluator`
+    has_goal: bool = False
 
 
 NO_DEAL = Deal(bytes(16), 0, 0)
@@ -81,16 +82,24 @@ def encode_round_job(job: RoundJob) -> tuple[bytes, bytes]:
     """Encode the job in two parts, so that the data set is not copied."""
     deal = job.deal or NO_DEAL
     dealt = deal.key, deal.number, deal.rounds
-    header = JOB_HEADER.pack(job.key, job.samples, job.loss_range or 0.0, *dealt, job.is_extended, len(job.source))
+    flags = job.is_extended, job.has_goal
+    header = JOB_HEADER.pack(job.key, job.samples, job.loss_range or 0.0, *dealt, *flags, len(job.source))
     return header + job.source, job.data
 
 
 def parse_round_job(body: bytes) -> RoundJob:
-    key, samples, loss_range, *dealt, is_extended, length = JOB_HEADER.unpack_from(body)
+    key, samples, loss_range, *dealt, is_extended, has_goal, length = JOB_HEADER.unpack_from(body)
     deal, end = Deal(*dealt), JOB_HEADER.size + length
     source, data = body[JOB_HEADER.size : end], body[end:]
     return RoundJob(
-        key, samples, loss_range or None, source, data, deal if deal.rounds else None, is_extended=is_extended
+        key,
+        samples,
+        loss_range or None,
+        source,
+        data,
+        deal if deal.rounds else None,
+        is_extended=is_extended,
+        has_goal=has_goal,
     )
 
 

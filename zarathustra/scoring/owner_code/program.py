@@ -25,7 +25,12 @@ from zarathustra.sandbox.frames import read_answer, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob, encode_result, parse_round_job
-from zarathustra.scoring.owner_code.randomness import build_philox, restoring_randomness, seed_process
+from zarathustra.scoring.owner_code.randomness import (
+    build_philox,
+    restoring_randomness,
+    seed_process,
+    seed_python_generators,
+)
 
 MODULE_NAME = "evaluator"
 FILE_NAME = "evaluator.py"
@@ -76,6 +81,8 @@ def call_evaluator(job: RoundJob, model: Model) -> object:
 def _execute(job: RoundJob, model: Model) -> object:
     """Import the owner's file and call its `evaluate`, with randomness that depends only on the job's key."""
     seed_process(job.key)
+    if job.has_goal:  # other formats must behave as they do on earlier releases
+        seed_python_generators(job.key)
     module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # a dataclass looks up its module
     names = vars(module)
     exec(compile_source(job.source), names)  # noqa: S102  (operators run this in the sandbox)

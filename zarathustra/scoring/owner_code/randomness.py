@@ -3,6 +3,7 @@
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 import numpy as np
 
@@ -24,14 +25,35 @@ def seed_process(key: bytes) -> None:
     vars(np.random.bit_generator)["randbits"] = entropy.getrandbits
 
 
+def seed_python_generators(key: bytes) -> None:
+    """Make `random.Random()` and `random.seed()` take a missing seed from `key` instead of the operating system."""
+    entropy = random.Random(int.from_bytes(b"random" + key, "big"))
+    seed_instance, seed_global = random.Random.seed, random.seed
+
+    def choose(seed: Any) -> Any:
+        return entropy.getrandbits(128) if seed is None else seed
+
+    _replace_seed_functions(
+        lambda self, a=None, version=2: seed_instance(self, choose(a), version),
+        lambda a=None, version=2: seed_global(choose(a), version),
+    )
+
+
+def _replace_seed_functions(method: Any, function: Any) -> None:
+    random.Random.seed = method  # type: ignore[method-assign]
+    random.seed = function
+
+
 @contextmanager
 def restoring_randomness() -> Iterator[None]:
-    """Undo `seed_process` at the end of the block."""
+    """Undo `seed_process` and `seed_python_generators` at the end of the block."""
     names = vars(np.random.bit_generator)
     numpy_state, python_state, randbits = np.random.get_state(legacy=False), random.getstate(), names["randbits"]
+    seed_functions = random.Random.seed, random.seed
     try:
         yield
     finally:
         np.random.set_state(numpy_state)
         random.setstate(python_state)
         names["randbits"] = randbits
+        _replace_seed_functions(*seed_functions)

@@ -197,7 +197,7 @@ class Conversation:
         with suppress(*ENDED):
             await link.answer(*encode_round_job(self._job))
             while (message := await link.read_answer(max_bytes=MAX_MESSAGE_BYTES))[:1] == CALL_PREFIX:
-                await link.answer(await self._forward_model_call(message))
+                await link.answer(await self.forward_model_call(message))
             self._last = message
 
     async def end_child(self, zygote: SandboxedProcess) -> int:
@@ -210,7 +210,7 @@ class Conversation:
         await zygote.end_child()
         return 0
 
-    async def _forward_model_call(self, call: bytes) -> bytes:
+    async def forward_model_call(self, call: bytes) -> bytes:
         """Forward a call to the model, unless an earlier call failed or the call limit is exceeded."""
         self._calls += 1
         if self._refusal is None and self._calls > 2 * self._job.calls:  # the run with noise counts too
@@ -255,6 +255,7 @@ def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, 
         deal=Deal(sub_seed(job.seed, DEALING)[:16], number, job.rounds) if is_bit_exact else None,
         calls=declared.calls or MAX_CALLS,
         is_extended=declared.is_extended,
+        has_goal=declared.has_goal,
     )
 
 

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from zarathustra.legacy.torch_converter.convert import from_adapted, from_torch, to_torch
     from zarathustra.relaying.history import ListedEntry
     from zarathustra.scoring.model import build_module, save_parameters
+    from zarathustra.sdk.accounts.rewards import Reward
     from zarathustra.sdk.api.account import Zarathustra, connect, join
     from zarathustra.sdk.api.authoring import check_project, create_competition, create_continuous
     from zarathustra.sdk.api.projects import ProjectHandle
@@ -72,6 +73,7 @@ __all__ = [
     "ProjectHandle",
     "Reason",
     "Retry",
+    "Reward",
     "Stage",
     "Step",
     "SubmissionHandle",
@@ -121,6 +123,7 @@ _MODULES: Final = {
     "ProjectHandle": "zarathustra.sdk.api.projects",
     "Reason": "zarathustra.core.reasons",
     "Retry": "zarathustra.core.errors",
+    "Reward": "zarathustra.sdk.accounts.rewards",
     "Stage": "zarathustra.core.competition",
     "Step": "zarathustra.core.timeline",
     "SubmissionHandle": "zarathustra.sdk.api.submissions",

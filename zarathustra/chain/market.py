@@ -205,13 +205,19 @@ class MarketReader:
 
     async def fetch_indexes_of(self, project_id: ProjectId, contributor: Address) -> list[SubmissionIndex]:
         """Return the indexes of an account's submissions to a project, without the baseline. This needs no logs."""
+        return list(await self.fetch_submissions_of(project_id, contributor))
+
+    async def fetch_submissions_of(
+        self, project_id: ProjectId, contributor: Address
+    ) -> dict[SubmissionIndex, StoredSubmission]:
+        """Return an account's submissions to a project by index, all from the storage of one block."""
         market, block = self._deployment.get_market(project_id), (await fetch_head(self._rpc)).block_hash
         view = ViewCall(market, "getProject", (project_id,))
         project = view.parse_struct((await fetch_views(self._rpc, block, [view]))[0], StoredProject)
         views = [ViewCall(market, "getSubmission", (project_id, index)) for index in range(1, project.submission_count)]
         responses = await fetch_views(self._rpc, block, views)
         stored = (view.parse_struct(one, StoredSubmission) for view, one in zip(views, responses, strict=True))
-        return [SubmissionIndex(index) for index, one in enumerate(stored, 1) if one.contributor == contributor]
+        return {SubmissionIndex(index): one for index, one in enumerate(stored, 1) if one.contributor == contributor}
 
     async def fetch_can_reveal(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
         """Return whether the market would accept the reveal of a committed submission now."""

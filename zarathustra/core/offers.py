@@ -7,8 +7,11 @@ The result can change: earlier submissions may win first, and the owner can add 
 
 from dataclasses import dataclass, replace
 
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Wei
+
+TOP_UP_FEES = 20
 
 # Why a project does not accept submissions, by status.
 REFUSALS = {
@@ -35,13 +38,17 @@ class Offer:
     max_reward: Wei
     fee: Wei
     best_reward: Wei | None = None  # what a perfect model earns, if that is known
+    min_reward: Wei | None = None  # what the smallest win earns, if that is less than the maximum
 
     def limit_to(self, headroom: int | None, *, min_gain: int, rule: RewardRule, rate: int) -> "Offer":
         """Return the offer for a champion that a perfect model beats by `headroom`, which is None if it is unknown."""
+        offer = (
+            self if rule is RewardRule.FIXED else replace(self, min_reward=Wei(min(rate * min_gain, self.max_reward)))
+        )
         if headroom is None:
-            return self
+            return offer
         reward = self.max_reward if rule is RewardRule.FIXED else min(rate * headroom, self.max_reward)
-        return replace(self, best_reward=Wei(reward if headroom >= min_gain else 0))
+        return replace(offer, best_reward=Wei(reward if headroom >= min_gain else 0))
 
     @property
     def is_open(self) -> bool:
@@ -70,5 +77,34 @@ class Offer:
 
     @property
     def winners(self) -> int:
-        """The number of further winners that the project can pay, if each wins the maximum reward."""
-        return 0 if not self.reward else min(self.pool // self.max_reward, self.budget // self.fee)
+        """The number of further winners that the project can pay, if each wins the minimum reward."""
+        if not self.reward:
+            return 0
+        spare = self.pool - self.max_reward  # every evaluation reserves the maximum, but pays only what it earns
+        return min(1 + spare // (self.min_reward or self.max_reward), self.budget // self.fee)
+
+    @property
+    def lacks_funds(self) -> bool:
+        """Whether the project has stopped for a lack of funds, so that a top-up would continue it."""
+        return self.is_open and (self.pool < self.max_reward or self.budget < self.fee)
+
+    @property
+    def state(self) -> str:
+        """The status to display. The contract's own stays OPEN when the time or the funds run out."""
+        if self.status is ProjectStatus.OPEN and self.is_over:
+            return "ENDED"
+        return "OUT_OF_FUNDS" if self.lacks_funds else self.status.name
+
+    def build_top_up_command(self, project_id: int, token: Token) -> str:
+        """Return the command that continues a project without funds, with enough for further wins."""
+        command = f"zarathustra project top-up {project_id}"
+        if self.pool < self.max_reward:
+            command += f' --pool "{token.format(2 * self.max_reward - self.pool, grouped=False)}"'
+        if self.budget < self.fee:
+            command += f' --budget "{token.format(TOP_UP_FEES * self.fee, grouped=False)}"'
+        return command
+
+
+def build_successor_command(project_id: int) -> str:
+    """Return the command that starts a new continuous project from this one's champion."""
+    return f"zarathustra project init FOLDER --after {project_id} --goal VALUE"

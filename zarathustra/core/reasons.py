@@ -313,6 +313,11 @@ class Reason(Enum):
         "The account holds fewer coins, or less of the project's token, than this takes. Nothing was sent: get more, "
         "and try again.",
     )
+    NEW_CHAMPION = _chain(
+        "new_champion",
+        "the champion has changed",
+        "A model that is clearly worse than the current champion loses its bond, even if it beats an earlier one.",
+    )
     NO_REWARD = _chain(
         "no_reward",
         "nothing can be won",

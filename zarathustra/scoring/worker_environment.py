@@ -12,10 +12,10 @@ from numpy._core._multiarray_umath import __cpu_dispatch__  # type: ignore[impor
 # Keep up to 64 MiB of freed memory for reuse by the next batch.
 MALLOC = "glibc.malloc.trim_threshold=67108864:glibc.malloc.mmap_threshold=33554432"
 
-PLAIN: Mapping[str, str] = {
-    "GLIBC_TUNABLES": MALLOC,
-    "OPENBLAS_NUM_THREADS": "1",  # Landlock does not restrict a library's threads
-}
+# The order of a sum must not depend on cores, and Landlock does not restrict a library's threads.
+ONE_THREAD: Mapping[str, str] = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "MKL_NUM_THREADS": "1"}
+
+PLAIN: Mapping[str, str] = {"GLIBC_TUNABLES": MALLOC, **ONE_THREAD}
 
 LARGE_MODELS: Mapping[str, str] = {"LARGE_MODELS": "1"}  # raises the worker's memory limit
 
@@ -25,10 +25,7 @@ PINS: Mapping[str, str] = {
     # exp, log and tanh in targets and losses. The names depend on numpy's version and on the CPU architecture.
     "NPY_DISABLE_CPU_FEATURES": ",".join(__cpu_dispatch__),
     "GLIBC_TUNABLES": f"glibc.cpu.hwcaps=-AVX2,-FMA,-FMA4,-AVX512F:{MALLOC}",  # libm's functions in torch's loops
-    # One thread: the order of a sum must not depend on cores, and Landlock does not restrict a library's threads.
-    "OMP_NUM_THREADS": "1",
-    "OPENBLAS_NUM_THREADS": "1",
-    "MKL_NUM_THREADS": "1",
+    **ONE_THREAD,
 }
 
 CUDA_PINS: Mapping[str, str] = {

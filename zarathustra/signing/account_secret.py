@@ -1,4 +1,4 @@
-"""The account secret: an account's private key as one line of text, and the salts of competition entries.
+"""The account secret: an account's private key as one line of text, and the salts of its commitments.
 
 The portal's script implements the same formats, so an account moves freely between a browser and this package.
 """
@@ -50,7 +50,7 @@ def require_no_secret(text: str, kind: str) -> None:
 
 
 def derive_salt(key: EcdsaSecretKey, chain_id: int, market: Address, project_id: ProjectId, cid: Cid) -> bytes:
-    """Return the salt of a competition entry. The key and the model are then enough to open its commitment."""
+    """Return the salt of a commitment. The key and the model are then enough to open it."""
     message = SALT_DOMAIN + chain_id.to_bytes(32, "big") + market + project_id.to_bytes(32, "big") + cid.encode()
     return hmac.digest(key.reveal(), message, "sha256")
 

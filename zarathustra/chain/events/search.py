@@ -112,6 +112,14 @@ class EventSearch:
         facts = map(self._decode, logs)
         return next((fact.amount for fact in facts if isinstance(fact, RewardWithheld | RewardPaid)), Wei(0))
 
+    async def is_reward_returned(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> bool:
+        """Return whether a dispute has taken back a reward that was withheld in block `first`."""
+        market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
+        async for span in self._iter_spans(market, ("RewardPaid", "RewardReturned"), first, topics):
+            if span.logs:
+                return not isinstance(self._decode(span.logs[0]), RewardPaid)
+        return False
+
     async def find_commits(self, contributor: Address, first: BlockNumber) -> Sequence[SubmissionCommitted]:
         """Return an account's `SubmissionCommitted` events since block `first`."""
         topics = (None, None, contributor.rjust(WORD, b"\0"))

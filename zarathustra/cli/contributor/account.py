@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
@@ -25,6 +25,7 @@ from zarathustra.cli.context import (
     json_option,
     optional_account_options,
     signing_options,
+    wrap,
 )
 from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import tickets_option
@@ -42,6 +43,7 @@ from zarathustra.sdk.accounts.backup import BACKUP_FILE, MAX_BACKUP_BYTES, load_
 from zarathustra.sdk.accounts.credits import fetch_credits
 from zarathustra.sdk.accounts.gasless import send_funds, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
+from zarathustra.sdk.accounts.rewards import Reward, fetch_withheld_rewards, release_due_rewards
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, finish_sign_in
 from zarathustra.sdk.competitions.entrant.joining import describe_sign_in, open_join_link
 from zarathustra.sdk.network.client import Client, Reader
@@ -69,7 +71,7 @@ def account() -> None:
 @token_option
 @signing_options
 def show(network: Network, account: Account, token: str, as_json: bool) -> None:
-    """Show your address, your balances, and your credit (the amount that you can withdraw) in every token."""
+    """Show your address, your balances, your credit (the amount that you can withdraw), and withheld rewards."""
     address = account.address
 
     async def fetch_and_print(reader: Reader) -> None:
@@ -79,12 +81,19 @@ def show(network: Network, account: Account, token: str, as_json: bool) -> None:
         held = {one: amount for one, amount in balances.items() if one != ETH}
         rows = {"address": format_address(address), "balance": ETH.format(balances[ETH])}
         rows |= ({"tokens": _join(held)} if held else {}) | {"credit": _join(owed or {chosen: Wei(0)})}
+        withheld = await fetch_withheld_rewards(reader, address)
+        rows |= _describe_withheld(withheld, indent=len("withheld  "))
         credit = owed.get(chosen, 0)
         document = {"address": address, "balance": balances[ETH], "credit": credit, "token": chosen.address}
-        lists = {"balances": _list_amounts(balances), "credits": _list_amounts(owed)}
+        lists = {"balances": _list_amounts(balances), "credits": _list_amounts(owed), "withheld": withheld}
         echo_command_result(document | lists, rows | _explain_withdrawal(network, owed), as_json=as_json)
 
     read(network, fetch_and_print)
+
+
+def _describe_withheld(rewards: Sequence[Reward], *, indent: int) -> dict[str, str]:
+    lines = [wrap(str(reward), indent=indent) for reward in rewards]
+    return {"withheld": ("\n" + " " * indent).join(lines)} if lines else {}
 
 
 def _join(amounts: Mapping[Token, Wei]) -> str:
@@ -115,20 +124,26 @@ def _explain_withdrawal(network: Network, owed: Mapping[Token, Wei]) -> dict[str
 def withdraw_command(network: Network, account: Account, token: str, as_json: bool, to: Address | None) -> None:
     """Transfer all your credit in one token to your account: rewards, refunded bonds and leftover escrow.
 
+    Rewards that are still in their dispute period are listed with their dates.
+
     If you have won a competition and have no ETH, a relayer pays the gas.
     """
 
     async def withdraw_and_print(client: Client) -> None:
         chosen, owed = await client.reader.tokens.find(token), await fetch_credits(client.reader, client.address)
         others = _explain_withdrawal(network, {one: amount for one, amount in owed.items() if one != chosen})
+        withheld = await release_due_rewards(client, chosen.address)
         try:
             amount = await withdraw_to(client, chosen.address, to)
         except Invalid as error:
             for hint in others.values():
                 error.add_note(f"{hint}.")
+            for reward in withheld:
+                error.add_note(f"Withheld: {reward}.")
             raise
         rows = {"withdrawn": chosen.format(amount)} | ({"to": format_address(to)} if to else {}) | others
-        echo_command_result({"withdrawn": amount, "token": chosen.address}, rows, as_json=as_json)
+        rows |= _describe_withheld(withheld, indent=max(map(len, rows)) + 2)
+        echo_command_result({"withdrawn": amount, "token": chosen.address, "withheld": withheld}, rows, as_json=as_json)
 
     act(network, account.unlock(), withdraw_and_print)
 

@@ -53,7 +53,11 @@ def consent(
     content = read(network, lambda reader: prepare_model(reader, project_id, parameters, Steps(as_json=False))).content
     key = account.unlock()
     with reserve_file(file) as write:
-        ticket = act(network, key, lambda client: prepare_entry(client, tickets, ProjectId(project_id), content))
+        ticket = act(
+            network,
+            key,
+            lambda client: prepare_entry(client, tickets, ProjectId(project_id), content, force=parameters.force),
+        )
         write(encode_entry(sign_entry(key, ticket, payer)))
     echo_rows({"signed": file, "payer runs": f"zarathustra submission pay-entry {file}"})
 

@@ -80,7 +80,7 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     ahead = project.submission_count - project.head
     terms = {"max_reward": params.max_reward, "fee": params.fee, "min_gain": params.min_gain, "ahead": ahead}
     offer = {"reward": found.offer.reward, "obstacle": found.offer.obstacle}
-    won = f"up to {token.format(found.offer.reward)}; the project can pay {found.offer.winners} winners"
+    won = f"up to {token.format(found.offer.reward)}; the project can pay up to {found.offer.winners} more winners"
     kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
     rows = {
         "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
@@ -192,6 +192,8 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
         steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
         label = "gain" if measure.is_plain_gain else "gain at least"
         steps.add(label, format_signed_gain(measure, final.gain_lower_bound), gain_lower_bound=final.gain_lower_bound)
+    if progress.reward:
+        steps.add("reward", wrap(str(progress.reward), indent=16), reward=progress.reward)
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
 
 

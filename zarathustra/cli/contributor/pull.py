@@ -1,11 +1,12 @@
 """`zarathustra project pull`: downloads a project's files for training."""
 
+from functools import partial
 from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FOLDER, ID, echo_json, json_option, network_option
-from zarathustra.cli.contributor.notices import print_engine_warning
+from zarathustra.cli.context import FOLDER, ID, Steps, echo_json, json_option, network_option
+from zarathustra.cli.contributor.notices import print_engine_warning, print_notice
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId
@@ -24,10 +25,13 @@ def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) 
     Start with brief.md, which explains the rules and the other files: data/ and sample_submission.csv in a competition
     on predictions, and otherwise the script train.py. A project that was built from a table also has its public rows
     in train.csv and, if it has an open architecture, in train.parquet.
+
+    Pulling a continuous project into the same folder again updates the champion and the brief, and keeps your files.
     """
     chosen = folder or Path(f"project-{project_id}")
+    notify = partial(print_notice, Steps(as_json=as_json))
     with showing_progress(f"downloading project {project_id}"):
-        paths = read(network, lambda reader: pull_project(reader, ProjectId(project_id), chosen))
+        paths = read(network, lambda reader: pull_project(reader, ProjectId(project_id), chosen, notify))
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     files = [str(path) for path in paths]
     if as_json:

@@ -134,12 +134,13 @@ def submit(
     without a prize, a relayer does the rest, as long as it keeps running. Otherwise the entry stays on your machine,
     and you must run `zarathustra submission resume --wait` once the test set is released.
 
-    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the entry
-    cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
-    command retries through outages until the reveal deadline.
+    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the champion
+    has changed since you pulled the project, it first checks that the entry would keep its bond. An entry that cannot
+    beat a new champion at its turn is forfeited for one fee and stays private. Once the bond is paid, the command
+    retries through outages until the reveal deadline.
 
-    A ticket file is saved first. Keep it: the entry cannot be revealed without it. If the command is interrupted, run
-    it again or run `submission resume`. Neither pays twice.
+    If the command is interrupted, run it again or run `submission resume`. Neither pays twice. If you lose the machine,
+    run it on another one, with the same key and file.
     """
     steps, wait, max_extensions = Steps(as_json=as_json), waiting["wait"], waiting["max_extensions"]
     with _add_nothing_paid_note(steps):
@@ -161,7 +162,9 @@ def submit(
                 return
             entry.require_defaults(ProjectId(project_id))
             tell = partial(print_commit_progress, steps)
-            entered = await enter(client, tickets, ProjectId(project_id), content, tell, notify=notify)
+            entered = await enter(
+                client, tickets, ProjectId(project_id), content, tell, notify=notify, force=parameters.force
+            )
             is_final = await follow_submission(client, entered, steps, wait, max_extensions)
             steps.finish()
             entered.end(tickets, is_final=is_final)

@@ -12,6 +12,9 @@ PYTHON_WARNING: Final = (
     "This project is scored by its owner's Python code. If that code makes the operators disagree, your model gets no "
     "verdict, and the owner can read it without paying."
 )
+RESTORE_TICKET: Final = (
+    "Submitting the same model here restores the ticket, unless a wallet or a release before 0.8.0 made the commitment."
+)
 
 
 def describe_turn(index: int, ahead: int, expected: int) -> str:

@@ -20,6 +20,7 @@ from zarathustra.formats.python_evaluator import MAX_CALLS, parse_project_evalua
 from zarathustra.scoring.metrics import MICRO, NANO, Round
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import SOLVER_MODULE, ZYGOTE_MODULE, OwnerCode
 
@@ -114,13 +115,15 @@ class LocalEvaluator:
             return program.run(job, lambda *inputs: tuple(y) if len(y := compute(*inputs)) > 1 else y[0])
         running = asyncio.run_coroutine_threadsafe(self._code.run_round(job, answer), self._loop)
         try:
-            return running.result()[0]
+            scored = running.result()[0]
         except Retry as error:
             if error.reason is not Reason.SANDBOX_UNAVAILABLE:
                 raise
             raise Retry(error.reason, NO_SANDBOX, cause=error.message) from error
         finally:
             running.cancel()  # after Ctrl-C
+        Consent.SANDBOXED.record(self._job.source)
+        return scored
 
 
 def _serve(loop: asyncio.AbstractEventLoop, code: OwnerCode) -> None:

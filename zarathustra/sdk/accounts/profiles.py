@@ -29,6 +29,7 @@ from zarathustra.sdk.accounts.system_keyring import find_password
 from zarathustra.sdk.network.config import NetworkFile, dump_network, load_network_file
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore
 from zarathustra.system.atomic_files import lock_folder
+from zarathustra.system.config_folder import find_folder as find_folder  # noqa: PLC0414  (programs import it from here)
 
 MAX_CONFIG_BYTES: Final = 256 * 1024
 MAX_PASSWORD_BYTES: Final = 4096  # a wrong path may be a huge file
@@ -79,14 +80,6 @@ class Config:
     use: str = DEFAULT_NAME
     profiles: Mapping[str, Profile] = field(default_factory=dict)
     added: Mapping[str, Any] = field(default_factory=dict)
-
-
-def find_folder() -> Path:
-    """Return the folder of profiles, networks, keys and tickets. Raises Invalid(BAD_SETTING) without a home folder."""
-    try:
-        return Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "zarathustra"
-    except RuntimeError as error:
-        raise Invalid(Reason.BAD_SETTING, "cannot find your home folder: set HOME or XDG_CONFIG_HOME") from error
 
 
 def load_profile(name: str | None = None, *, folder: Path | None = None) -> Profile:

@@ -18,6 +18,7 @@ from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.accounts.gasless import find_undelivered_prize, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
+from zarathustra.sdk.accounts.rewards import Reward, fetch_withheld_rewards, release_due_rewards
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, find_class_profile, finish_sign_in
 from zarathustra.sdk.api.connection import Connection, run_sync
 from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
@@ -25,7 +26,7 @@ from zarathustra.sdk.competitions.entrant.joining import describe_sign_in, open_
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile, load_network_file
 from zarathustra.sdk.network.published import fetch_network_file
-from zarathustra.sdk.submissions.retrying import log_notice
+from zarathustra.sdk.submissions.retrying import Notice, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.account_secret import format_secret
 from zarathustra.signing.ecdsa import compute_address
@@ -200,8 +201,8 @@ class Zarathustra(Connection):
     def withdraw(self, *, token: str | None = None, to: str | None = None) -> Wei:
         """Transfer everything that the contracts owe you to your account: rewards, bonds and leftover escrow.
 
-        A reward can be withdrawn only after the project's dispute period. If you have won a competition and have no
-        ETH, a relayer pays the gas.
+        A reward can be withdrawn only after the project's dispute period, and is logged with its date until then. If
+        you have won a competition and have no ETH, a relayer pays the gas.
 
         Args:
             token: The symbol or address of the ERC-20 token that a project pays in, such as "USDC". By default, ETH.
@@ -214,11 +215,17 @@ class Zarathustra(Connection):
 
         async def withdraw_if_owed(client: Client, _tickets: TicketFolder) -> Wei:
             currency = ZERO_ADDRESS if token is None else (await client.reader.tokens.find(token)).address
+            for reward in await release_due_rewards(client, currency):
+                log_notice(Notice("withheld", str(reward)))
             credit = await fetch_credit(client.reader, client.address, currency)
             is_owed = credit or (recipient and await find_undelivered_prize(client, currency, recipient))
             return await withdraw_to(client, currency, recipient) if is_owed else credit
 
         return self.act(withdraw_if_owed)
+
+    def fetch_withheld_rewards(self) -> list[Reward]:
+        """Return your rewards from continuous projects that are not credited yet, with their amounts and dates."""
+        return self.act(lambda client, _tickets: fetch_withheld_rewards(client.reader, client.address))
 
     def set_name(self, name: str, *, members: Sequence[str] | None = None) -> None:
         """Set the name that leaderboards show for your account. This is free, and an empty name removes it.

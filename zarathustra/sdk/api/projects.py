@@ -49,6 +49,7 @@ from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.download import fetch_artefacts, fetch_files
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.terms import MAX_COUNT
@@ -57,6 +58,7 @@ from zarathustra.sdk.publishing.announcements import link_forum, post_announceme
 from zarathustra.sdk.submissions.converting import convert_and_check, convert_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter
+from zarathustra.sdk.submissions.progress import log_reward
 from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
@@ -112,17 +114,23 @@ class ProjectHandle:
 
     def pull(self) -> Mapping[str, bytes]:
         """Download the architecture, evaluator, training data, metadata and champion, and return them by file name."""
+        self._record_champion()
         return self.network.read(lambda reader: fetch_files(reader, self.project_id))
+
+    def _record_champion(self) -> None:
+        self.network.read(lambda reader: fetch_champion_record(reader, self.project_id)).save()
 
     def pull_to(self, folder: str | PathLike[str]) -> Path:
         """Download the project into a folder, with its rules and a training script, as `project pull` does.
+
+        Pulling a continuous project into the same folder again updates the champion, and keeps your files.
 
         Returns:
             The folder. A project that was built from a table has its training rows there as a CSV file and, if its
             architecture is open, as a Parquet file.
 
         Raises:
-            Invalid: The folder is not empty.
+            Invalid: The folder holds anything else.
         """
         self.network.read(lambda reader: pull_project(reader, self.project_id, Path(folder)))
         return Path(folder)
@@ -177,10 +185,10 @@ class ProjectHandle:
         `resume` does. If you have no ETH, a relayer pays the gas, and if you have no key, one is created. In a
         continuous project, it pays the bond, blocks until it is the submission's turn, and reveals the model. If the
         model cannot beat a new champion by then, it is forfeited for one fee. To return right after paying, use
-        `commit`.
+        `commit`. If the champion has changed since you pulled the project, both first check that the bond is safe.
 
         If the call is interrupted, repeat it with the same model, or run `zarathustra submission resume`. Neither pays
-        twice. On another machine, repeating it restores a competition entry, even after the deadline.
+        twice. On another machine, repeating it restores the submission, or an entry even after the deadline.
 
         Args:
             model: The model to enter.
@@ -189,7 +197,7 @@ class ProjectHandle:
             wait: Also wait for the final outcome.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
-                better than a constant or was misread, or if `fitted_on` was edited.
+                better than a constant or was misread, if `fitted_on` was edited, or if a new champion may cost the bond.
             free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
             private: Keep this model's scores off the leaderboards. A class whose host grades it refuses this.
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
@@ -203,7 +211,8 @@ class ProjectHandle:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
 
         Raises:
-            Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
+            Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low. The
+                reason is `Reason.NEW_CHAMPION` if a new champion has stopped the submission.
         """
         trusting, wallet = (None if one is None else parse_recipient(one) for one in (leave_with_relayer, pay_to))
         options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join, note=note)
@@ -222,9 +231,10 @@ class ProjectHandle:
                 position = await add_units(client.reader, await entrant.resume(until_final=wait))
                 return replace(position, placement=entry.placement, counts=entry.counts)
             options.require_defaults(self.project_id)
-            entered = await enter(client, tickets, self.project_id, content)
+            entered = await enter(client, tickets, self.project_id, content, force=force)
             if wait:
                 await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
+                await log_reward(client.reader, self.project_id, entered.index)
             entered.end(tickets, is_final=wait)
             return self.submission(entered.index)
 
@@ -246,7 +256,7 @@ class ProjectHandle:
         async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
             if await is_in_competition(client.reader, self.project_id):
                 raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the entry with `submit`")
-            return await commit_model(client, tickets, self.project_id, content)
+            return await commit_model(client, tickets, self.project_id, content, force=force)
 
         return self.submission(self.network.act(send_commit))
 
@@ -514,6 +524,7 @@ class ProjectHandle:
         """
         from zarathustra.converters.modules import load_weights
 
+        self._record_champion()
         files = self.network.read(lambda reader: fetch_artefacts(reader, self.project_id, attachments=False))
         load_weights(module, files.architecture, files.parameters, files.base)
         return module.eval()

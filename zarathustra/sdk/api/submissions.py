@@ -4,18 +4,20 @@ import asyncio
 from dataclasses import dataclass, field
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import MAX_TASKS, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.sdk.accounts.rewards import Reward
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_outcome
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.extending import Extender, extend
 from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submission
-from zarathustra.sdk.submissions.progress import Progress, fetch_progress
+from zarathustra.sdk.submissions.progress import Progress, fetch_progress, log_reward
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
@@ -54,6 +56,11 @@ class SubmissionHandle:
         """The final result, or `Outcome.NONE` until there is one."""
         return self.progress.submission.outcome
 
+    @property
+    def reward(self) -> Reward | None:
+        """A winner's reward in a continuous project, with the time from which it can be withdrawn. Otherwise None."""
+        return self.progress.reward
+
     def reveal(self) -> None:
         """Wait for the submission's turn and reveal the model. It is safe to call this more than once.
 
@@ -87,6 +94,7 @@ class SubmissionHandle:
             if entered is None:
                 return (await wait_for_outcome(client.reader, self.project_id, self.index)).outcome
             final = await Extender(client, self.project_id, self.index, limit=max_extensions).wait_for_outcome()
+            await log_reward(client.reader, self.project_id, self.index)
             entered.end(tickets, is_final=True)
             return final.outcome
 
@@ -119,6 +127,8 @@ class SubmissionHandle:
         if not is_claim and (found := await find_ticket(client, tickets, self.project_id, self.index)):
             return await resume_submission(client, tickets, *found)
         if submission.status is SubmissionStatus.COMMITTED and submission.contributor == client.address:
-            advice = "call the project's `resume`" if is_claim else "use the machine that has its ticket"
+            advice = (
+                "call the project's `resume`" if is_claim else f"use the machine that has its ticket. {RESTORE_TICKET}"
+            )
             raise Invalid(Reason.BAD_TICKET, f"to reveal submission {self.index}, {advice}")
         return None

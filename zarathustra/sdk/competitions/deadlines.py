@@ -5,12 +5,12 @@ from datetime import UTC, date, datetime, timedelta
 from typing import Final
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.formatting.dates import UNITS, format_date
 from zarathustra.core.project import MAX_OPEN_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
 
-UNIT_SECONDS: Final = {"min": 60, "h": 3_600, "d": 86_400}
+UNIT_SECONDS: Final = {"min": 60, "h": 3_600, "d": 86_400, "week": 7 * 86_400, **dict(UNITS)}
 EXAMPLES: Final = "a date such as 2027-02-01, a time such as 2027-02-01T18:00+01:00, or a period such as 30d or 10min"
 
 Deadline = str | date | timedelta
@@ -36,8 +36,8 @@ def _to_seconds(deadline: Deadline, now: float) -> float:
     if not isinstance(deadline, str | date):
         raise Invalid(Reason.BAD_SETTING, f"{deadline!r} is not {EXAMPLES}")
     text = str(deadline).strip().removesuffix(" UTC")  # dates and times print in ISO 8601
-    if period := re.fullmatch(r"([0-9]{1,9}) ?(min|h|d)", text):
-        return now + int(period[1]) * UNIT_SECONDS[period[2]]
+    if period := re.fullmatch(rf"([0-9]{{1,9}}|[0-9]{{1,3}},[0-9]{{3}}) ?({'|'.join(UNIT_SECONDS)})s?", text):
+        return now + int(period[1].replace(",", "")) * UNIT_SECONDS[period[2]]
     try:
         moment = datetime.fromisoformat(text)
     except ValueError as error:

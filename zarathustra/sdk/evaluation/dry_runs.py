@@ -27,16 +27,19 @@ from zarathustra.formats.versions import find_level
 from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.quotes import compute_reward, fetch_best_offer
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_test_set
+from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 FAILURES: Final = {
@@ -130,6 +133,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox.
     """
     project = await reader.market.fetch_project(project_id)
+    record = await fetch_champion_record(reader, project_id)
     artefacts = await fetch_artefacts(reader, project_id, attachments=False)
     require_torch(artefacts.architecture)
     architecture = artefacts.spec.architecture
@@ -139,6 +143,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
         trial = await _try_against_champion(project, artefacts, request)
+        record.save_dry_run(compute_cid(parameters), trial.outcome)
         if trial.outcome in SCORED:
             trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
@@ -157,6 +162,8 @@ async def _try_against_champion(project: Project, artefacts: Artefacts, request:
 
         result, pairs = await repeat_evaluation(record_job, request, await scorer.start(request.architecture))
         warnings = await describe_clipping(scorer.score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
+    if artefacts.spec.has_python_evaluator:
+        Consent.SANDBOXED.record(request.evaluator)
     level = find_level(request.evaluator) if pairs else None
     trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
     return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)

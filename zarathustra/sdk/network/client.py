@@ -68,7 +68,7 @@ class Client:
     `writer` uploads files to the user's own IPFS node, and is None without such a node. `pinning` is an optional IPFS
     pinning service, which keeps a copy of each model that the account makes public. `sign` signs the digest of a
     message for a relayer, and is None if the account's signer signs only transactions. `derive_salt` returns the
-    salt of a competition entry, and is None if a wallet keeps the key to itself.
+    salt of a commitment, and is None if a wallet keeps the key to itself.
     """
 
     reader: Reader

@@ -1,12 +1,12 @@
 """The individual steps of a submission: check a model, commit to it with the bond, reveal it, and withdraw.
 
-Between commit and reveal, only the contributor knows the salt. Losing it means losing the bond, so the salt is saved in
-a `Ticket` before the commit is sent. Every later step is idempotent, because it first reads its progress from the
-chain. `entering.py` combines the steps.
+Between commit and reveal, only the contributor knows the salt. It is saved in a `Ticket` before the commit is sent, and
+`attempts.py` can derive it again from the key. Every later step is idempotent, because it first reads its progress from
+the chain. `flow.py` combines the steps.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -47,6 +47,7 @@ from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.uploads import find_competition_uploads, find_project_uploads, validate_upload
+from zarathustra.sdk.submissions.attempts import Attempts, fetch_attempts
 from zarathustra.sdk.submissions.retrying import retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
@@ -105,6 +106,7 @@ async def save_or_reuse_ticket(
     parameters: bytes,
     *,
     known: Collection[Path] | None = None,
+    check: Callable[[Attempts], Awaitable[None]] | None = None,
 ) -> tuple[Path, Ticket]:
     """Save or reuse a model's ticket, the local file with the salt for its reveal. Return its path and the ticket.
 
@@ -113,6 +115,9 @@ async def save_or_reuse_ticket(
     Any other ticket for the same model was saved by a concurrent command, and is reused. If `parameters` is not empty,
     the model is saved with the ticket until the command ends.
 
+    If the model is already in the queue, its ticket is restored from the key. Otherwise `check` is called before a new
+    ticket is saved, and can prevent that by raising.
+
     A new ticket is saved only if the market would accept the commit now, because a later `submission resume` would
     commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
     if the commit would fail, and Invalid(BAD_TICKET) if the ticket cannot be saved.
@@ -120,15 +125,25 @@ async def save_or_reuse_ticket(
     parameters = _PREPARED.get(cid, parameters)  # with the architecture's tensor names
     found = find_open_tickets(client, tickets, project_id, cid)
     known = [path for path, _ticket in found] if known is None else known
+    attempts = await fetch_attempts(client, await create_ticket(client, project_id, cid))
     for path, ticket in found:
-        is_going_on = path not in known or tickets.find_parameters(ticket) is not None
-        if is_going_on or await is_unfinished(client.reader, ticket):
+        if attempts.pending is None:
+            is_going_on = path not in known or tickets.find_parameters(ticket) is not None
+            is_reusable = is_going_on or await is_unfinished(client.reader, ticket)
+        else:
+            is_reusable = await find_submission(client.reader, ticket) == attempts.pending
+        if is_reusable:
             if parameters:
                 tickets.keep_parameters(ticket, parameters)
             return path, ticket
-    await _validate_entry(client, project_id, len(parameters))
-    ticket = await create_ticket(client, project_id, cid)
-    return tickets.create_once(ticket, parameters or None, known=known)
+    if attempts.pending is None:
+        await _validate_entry(client, project_id, len(parameters))
+        if check is not None:
+            await check(attempts)
+    elif await find_submission(client.reader, attempts.ticket) != attempts.pending:  # its salt was random
+        watch = f"zarathustra submission watch {project_id} {attempts.pending}"
+        raise Invalid(Reason.WRONG_PHASE, f"you have already revealed this model: follow it with `{watch}`")
+    return tickets.create_once(attempts.ticket, parameters or None, known=known)
 
 
 def find_open_tickets(

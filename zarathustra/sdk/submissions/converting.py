@@ -20,6 +20,7 @@ from zarathustra.formats.preprocessing import PredictionFiles
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
+from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 
 if TYPE_CHECKING:  # the converters are imported lazily, because files of predictions need none
     from zarathustra.converters.outputs import Wanted
@@ -63,6 +64,8 @@ async def convert_and_check(
 
     With `force`, a file that is already converted goes on without the check if the rows cannot be downloaded.
     """
+    if isinstance(model, str | Path):
+        restore_champion_records(Path(model).parent)
     architecture, artefacts = await fetch_architecture(reader, project_id), None
     if isinstance(architecture, OpenArchitecture):
         with suppress(Retry) if force else nullcontext():

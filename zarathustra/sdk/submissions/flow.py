@@ -9,6 +9,7 @@ The ticket is on disk before anything is paid, and progress is read from the cha
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -23,9 +24,17 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.submissions.contributor import check_parameters, commit, find_submission, save_or_reuse_ticket
+from zarathustra.sdk.submissions.attempts import fetch_attempts
+from zarathustra.sdk.submissions.champion_check import ChampionCheck, TryModel
+from zarathustra.sdk.submissions.contributor import (
+    check_parameters,
+    commit,
+    find_submission,
+    read_saved_parameters,
+    save_or_reuse_ticket,
+)
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
-from zarathustra.sdk.submissions.revealing import Revealer, TryModel, has_python_evaluator
+from zarathustra.sdk.submissions.revealing import Revealer, has_python_evaluator
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
 
@@ -109,25 +118,34 @@ async def enter(
     *,
     notify: Notify = log_notice,
     score: TryModel = try_model,
+    force: bool = False,
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
     Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
     another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
-    model.
+    model, and as `ChampionCheck` does, which `force` overrides.
     """
-    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
-    return await resume_submission(client, tickets, path, ticket, tell, notify=notify, score=score)
+    check = ChampionCheck(client.reader, tickets, notify, score, force)
+    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+    return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
 
 
 async def commit_model(
-    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify = log_notice
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    parameters: bytes,
+    notify: Notify = log_notice,
+    *,
+    force: bool = False,
 ) -> SubmissionIndex:
     """Commit to a model and pay the bond, without revealing it. Call `resume_submission` afterwards to reveal it.
 
     Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
     """
-    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
+    check = ChampionCheck(client.reader, tickets, notify, force=force)
+    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
     return await _commit(client, tickets, path, ticket, notify)
 
 
@@ -142,7 +160,7 @@ async def find_ticket(
 
 
 async def _validate_and_save_model(
-    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, check: ChampionCheck
 ) -> tuple[Path, Ticket]:
     """Validate a model, and save it on disk together with the salt that is needed to reveal it."""
     known = [path for path, _ticket in tickets.list_open(client.reader.deployment, client.address).tickets]
@@ -150,8 +168,40 @@ async def _validate_and_save_model(
     if client.writer is not None:
         await client.reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
     if await has_python_evaluator(client.reader, project_id):
-        notify(Notice("warning", PYTHON_WARNING, is_warning=True))
-    return await save_or_reuse_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
+        check.notify(Notice("warning", PYTHON_WARNING, is_warning=True))
+    path, ticket = await save_or_reuse_ticket(
+        client,
+        tickets,
+        project_id,
+        compute_cid(parameters),
+        parameters,
+        known=known,
+        check=partial(check.run, parameters),
+    )
+    if path in known:
+        await _check_unpaid_ticket(client, tickets, path, ticket, check)
+    return path, ticket
+
+
+async def _check_unpaid_ticket(
+    client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, check: ChampionCheck
+) -> None:
+    """Repeat the check for a ticket that an interrupted command saved, and archive the ticket if the check stops it."""
+
+    async def is_unpaid() -> bool:
+        return not await _may_be_paid(client, tickets, ticket) and await find_submission(client.reader, ticket) is None
+
+    model = tickets.find_parameters(ticket)
+    if model is None or not await is_unpaid():
+        return
+    try:
+        await check.run(read_saved_parameters(ticket, model), await fetch_attempts(client, ticket))
+    except Invalid as error:
+        if error.reason is not Reason.NEW_CHAMPION:
+            raise
+        if await is_unpaid():  # another process may have paid during the check
+            tickets.finish(path)
+            raise
 
 
 async def resume_submission(
@@ -166,7 +216,8 @@ async def resume_submission(
 ) -> Entered:
     """Resume a submission that is saved on disk, and return once it is revealed, forfeited or final.
 
-    The commitment and the bond are sent first if they are not on chain yet. Outages are retried.
+    The commitment and the bond are sent first if they are not on chain yet, unless `ChampionCheck` stops that. Outages
+    are retried.
 
     The callback `tell` gets the submission's state before and after the commit, and `notify` gets all other progress
     messages. If another model becomes the project's best meanwhile, `score` is called to test whether this model can
@@ -175,6 +226,14 @@ async def resume_submission(
     Errors have the details `ticket`, `index` and `reveal_until`. If the model's file is missing and could not be
     uploaded, this raises Invalid(BAD_TICKET) before paying.
     """
+    check = ChampionCheck(client.reader, tickets, notify, score)
+    await retry(lambda: _check_unpaid_ticket(client, tickets, path, ticket, check), notify)
+    return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
+
+
+async def _commit_and_reveal(
+    client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, tell: Tell, *, notify: Notify, score: TryModel
+) -> Entered:
     standing = await retry(lambda: fetch_standing(client.reader, ticket), notify)
     tell(path, standing)
     try:

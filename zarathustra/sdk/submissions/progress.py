@@ -11,7 +11,7 @@ from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.events import SubmissionCommitted, TaskOpened, TaskSubmitted
+from zarathustra.core.events import SubmissionCommitted, SubmissionSettled, TaskOpened, TaskSubmitted
 from zarathustra.core.formatting.explanations import explain_outcome
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Outcome
@@ -21,8 +21,10 @@ from zarathustra.core.timeline import Seen, Situation, Step, build_timeline
 from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.sdk.accounts.rewards import Reward, fetch_reward
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import Entry, fetch_entry
+from zarathustra.sdk.submissions.retrying import Notice, log_notice
 
 WIDENING: Final = 8  # the factor by which the search for a commit grows
 
@@ -39,6 +41,7 @@ class Progress:
         reason: Why the evaluation produced no scores, if it did not.
         report_cid: The IPFS address of the operators' evaluation report, once there is one.
         kind: In a competition with a checked test set, whether the submission is that check or an entrant's claim.
+        reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
     """
 
     project_id: ProjectId
@@ -49,11 +52,14 @@ class Progress:
     report_cid: Cid | None
     is_claim: bool = False  # it is a claim in a competition on a hidden test set
     kind: TaskKind = TaskKind.OTHER
+    reward: Reward | None = None
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
         if self.submission.outcome is not Outcome.NONE:
             rows["outcome"] = f"{self.submission.outcome.name}: {self.explanation}"
+        if self.reward:
+            rows["reward"] = str(self.reward)
         return format_rows(rows)
 
     @property
@@ -80,6 +86,8 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         head=await reader.tasks.fetch_block_number(),
         stakes=await _fetch_stakes(reader, _find_last_event(seen, TaskOpened)),
     )
+    settled_at = next((event.block_number for event in seen if isinstance(event.fact, SubmissionSettled)), None)
+    has_won = submission.outcome is Outcome.IMPROVED and index != BASELINE_INDEX and not competition.deadline
     return Progress(
         project_id=project_id,
         index=index,
@@ -89,7 +97,15 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         report_cid=report_cid,
         is_claim=index != BASELINE_INDEX and competition.deadline != 0 and not competition.is_check(index),
         kind=classify_submission(competition, index),
+        reward=await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None,
     )
+
+
+async def log_reward(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
+    """Log a final submission's reward, if it has one."""
+    with suppress(Retry):  # an outage must not make a finished submission look failed
+        if reward := (await fetch_progress(reader, project_id, index)).reward:
+            log_notice(Notice("reward", str(reward)))
 
 
 async def fetch_events(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Sequence[Seen]:

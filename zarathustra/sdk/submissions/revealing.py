@@ -8,7 +8,6 @@ Every error is retried until the submission is revealed and uploaded, or final.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
@@ -19,22 +18,21 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import ModelImproved
 from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn
 from zarathustra.core.project import SubmissionStatus
-from zarathustra.core.reasons import Reason
+from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.submissions.champion_check import TryModel, validate_may_score
 from zarathustra.sdk.submissions.contributor import find_submission, read_saved_parameters, show
 from zarathustra.sdk.submissions.retrying import Notice, Notify, can_never_reveal, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 
 USUAL_BLOCKS: Final = 8  # typical blocks per turn, apart from the seed delay: reveal, evaluation and certificate
-NO_ENGINE: Final = frozenset({Reason.NO_TORCH, Reason.SANDBOX_UNAVAILABLE})
-
-TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
+NO_ENGINE: Final = MACHINE_REASONS | {Reason.SANDBOX_UNAVAILABLE}
 
 
 class Revealer:
@@ -158,10 +156,7 @@ class Revealer:
 
     async def _dry_run_model(self, model: Path) -> Trial:
         reader = self._reader
-        if await reader.market.find_gate(self._project_id) is not None:
-            raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")
-        if await has_python_evaluator(reader, self._project_id):
-            raise Invalid(Reason.BAD_EVALUATOR, "the owner's Python code runs only when you ask for it, by `dry-run`")
+        await validate_may_score(reader, self._project_id)
         return await self._score(reader, self._project_id, read_saved_parameters(self._ticket, model))
 
     async def _give_up(self, index: SubmissionIndex) -> None:

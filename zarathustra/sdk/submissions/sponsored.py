@@ -19,6 +19,8 @@ from zarathustra.core.types import Address, BlockNumber, Digest, ProjectId, Subm
 from zarathustra.files.user_files import read_text
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.submissions.attempts import fetch_attempts
+from zarathustra.sdk.submissions.champion_check import ChampionCheck
 from zarathustra.sdk.submissions.contributor import (
     REORGANISED_BLOCKS,
     check_parameters,
@@ -26,6 +28,7 @@ from zarathustra.sdk.submissions.contributor import (
     find_open_tickets,
     is_unfinished,
 )
+from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, parse_document, parse_hex_field, parse_uint_field
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -59,11 +62,13 @@ class SignedEntry:
         return entry_digest(Domain(self.chain_id, self.market), self.commitment, self.payer)
 
 
-async def prepare_entry(client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes) -> Ticket:
+async def prepare_entry(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, *, force: bool = False
+) -> Ticket:
     """Save a submission whose bond a sponsor will pay, and return its local record (ticket). This needs no ETH.
 
     If an unfinished submission of the same model exists, its ticket is reused. `submission resume` will not pay this
-    ticket's bond. Raises Invalid if operators would reject the model.
+    ticket's bond. Raises Invalid if operators would reject the model, and as `ChampionCheck` does.
     """
     parameters = await check_parameters(client, project_id, parameters)
     cid = compute_cid(parameters)
@@ -71,7 +76,12 @@ async def prepare_entry(client: Client, tickets: TicketFolder, project_id: Proje
         if await is_unfinished(client.reader, ticket):
             break
     else:
-        ticket = await create_ticket(client, project_id, cid)
+        attempts = await fetch_attempts(client, await create_ticket(client, project_id, cid))
+        if attempts.pending is not None:
+            why = f"this model is already submission {attempts.pending}: continue it with `submission submit`"
+            raise Invalid(Reason.WRONG_PHASE, why)
+        await ChampionCheck(client.reader, tickets, log_notice, force=force).run(parameters, attempts)
+        ticket = attempts.ticket
         tickets.leave_to_payer(ticket)  # written first, so that `resume` cannot pay after a crash here
         tickets.create(ticket, parameters)
     tickets.leave_to_payer(ticket)

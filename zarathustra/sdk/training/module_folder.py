@@ -23,6 +23,7 @@ from zarathustra.legacy.torch_converter.convert import to_torch
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.local import LocalEvaluator
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PYTHON_EVALUATOR
+from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 
 ModuleT = TypeVar("ModuleT", bound=nn.Module)
 
@@ -125,6 +126,7 @@ def _cast(array: Array) -> Array:
 
 
 def _read_model(folder: str | PathLike[str]) -> tuple[bytes, bytes, bytes]:
+    restore_champion_records(Path(folder))
     weights = CHAMPION if Path(folder, CHAMPION).exists() or not Path(folder, INITIAL).exists() else INITIAL
     base = _read(folder, BASE) if Path(folder, BASE).exists() else b""
     return _read(folder, ARCHITECTURE), _read(folder, weights), base

@@ -21,9 +21,10 @@ from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.measures import Ceilings, Measure
-from zarathustra.formats.metadata import Metadata
+from zarathustra.formats.metadata import MODEL_SOURCE, Metadata
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
+from zarathustra.formats.source_checks import check_encoding
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.kinds.registry import find_guide
@@ -32,6 +33,7 @@ from zarathustra.legacy.competitions.texts import describe_weaker_rules
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
+from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.download import fetch_artefacts, name_files
 from zarathustra.sdk.projects.engines import describe_engine_warning
 from zarathustra.sdk.projects.folder import (
@@ -42,7 +44,10 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
+from zarathustra.sdk.projects.pulled_folder import is_pulled, record_pull, update_folder
 from zarathustra.sdk.projects.quotes import fetch_best_offer
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.starter_kit.brief import (
     BRIEF,
     Brief,
@@ -56,12 +61,16 @@ ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
 
-async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
+async def pull_project(reader: Reader, project_id: ProjectId, folder: Path, notify: Notify = log_notice) -> list[Path]:
     """Download a project and its starter kit into a new or empty folder, and return the paths of the files.
 
-    Raises Invalid(FILE_EXISTS) if the folder is not empty, and Retry(UNAVAILABLE) if no IPFS node serves an artefact.
+    In a folder to which this continuous project was pulled before, it updates the champion and the brief. Raises
+    Invalid(FILE_EXISTS) if any other folder is not empty, and Retry(UNAVAILABLE) if no IPFS node serves an artefact.
     """
-    require_empty(folder)
+    is_update = is_pulled(folder) and not await is_in_competition(reader, project_id)
+    if not is_update:
+        require_empty(folder)
+    record = await fetch_champion_record(reader, project_id)
     artefacts = await fetch_artefacts(reader, project_id)
     spec, contents = artefacts.spec, name_files(artefacts)
     kit = await build_starter_kit(reader, project_id, spec, artefacts.data)
@@ -69,9 +78,20 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
     if spec.prediction_files:
         contents.pop(DATA, None)  # its targets are dummies
+    for name in (MODEL_SOURCE, PYTHON_EVALUATOR):
+        for warning in check_encoding(name, contents.get(name, b"").decode(errors="replace")):
+            notify(build_warning(warning))
+    contents |= kit
+    written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
+    if not spec.is_competition:
+        record_pull(folder, record, contents)
+    return written
+
+
+def _write_new_folder(folder: Path, contents: dict[str, bytes]) -> list[Path]:
     # This archive is not kept, so it goes first: a folder with only part of the data must not look complete.
     data = _unpack(contents.pop(DATA_ARCHIVE, b""), folder / DATA_FOLDER, ANY_PATH)
-    written = write_folder(folder, {**contents, **kit})
+    written = write_folder(folder, contents)
     return [*written, *data, *_unpack(contents.get(IMAGE_ARCHIVE, b""), folder / "train", IMAGE_PATH)]
 
 

@@ -15,6 +15,7 @@ from zarathustra.core.competition import BOND_DIVISOR, Phase, Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.formatting.competitions import describe_keeper
+from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
@@ -183,7 +184,10 @@ async def _find_commits_without_ticket(
     # The folder is read last, because a ticket is saved before its commit.
     known = {ticket.commitment for _path, ticket in folder.list_open(reader.deployment, account).tickets}
     missing = [index for index, commitment in hidden.items() if commitment not in known]
-    return [_build_error(folder, f"submission {index} of project {project_id}", project_id) for index in missing]
+    errors = [_build_error(folder, f"submission {index} of project {project_id}", project_id) for index in missing]
+    for error in errors:
+        error.add_note(RESTORE_TICKET)
+    return errors
 
 
 def _build_error(folder: TicketFolder, what: str, project_id: ProjectId, **details: object) -> Invalid:

@@ -1,0 +1,52 @@
+"""Local records of the champions that a contributor has worked with, and of dry runs against them.
+
+Nothing tells which champion a model was trained against. Records are therefore only ever added, and a model counts as
+possibly outdated as soon as this machine has seen any champion but the current one.
+"""
+
+from dataclasses import dataclass
+from hashlib import sha256
+
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.types import Cid, ProjectId
+from zarathustra.sdk.network.client import Reader
+from zarathustra.system.config_folder import list_records, read_record, save_record
+from zarathustra.telemetry.log import get_logger
+
+
+@dataclass(frozen=True)
+class ChampionRecord:
+    """One champion of one project. Both are named by hexadecimal digests."""
+
+    project: str
+    champion: str
+
+    def save(self) -> None:
+        """Record that the contributor may have trained against this champion."""
+        if not save_record(f"champions/{self.project}", self.champion):
+            get_logger().warning("Your configuration folder is not writable, so `submit` cannot notice a new champion")
+
+    def list_seen(self) -> set[str]:
+        """Return all of the project's champions that this machine has recorded."""
+        return list_records(f"champions/{self.project}")
+
+    def save_dry_run(self, model: Cid, outcome: Outcome) -> None:
+        self.save()
+        save_record(f"dry-runs/{self.project}", model, f"{self.champion} {outcome.name}")
+
+    def find_dry_run(self, model: Cid) -> Outcome | None:
+        """Return the outcome of a model's latest dry run, if that was against this champion."""
+        champion, _, outcome = (read_record(f"dry-runs/{self.project}", model) or "").partition(" ")
+        return Outcome.__members__.get(outcome) if champion == self.champion else None
+
+
+async def fetch_champion_record(reader: Reader, project_id: ProjectId) -> ChampionRecord:
+    """Identify the current champion. Call this before downloading it, so that a change in between is noticed later."""
+    project = await reader.market.fetch_stored_project(project_id)
+    champion = await reader.market.fetch_stored_submission(project_id, project.champion_index)
+    market = reader.deployment.get_market(project_id).address
+    # A development network that is started again has the same addresses and ids.
+    identity = (
+        f"{reader.deployment.chain_id} {market.hex()} {project_id} {project.created_at} {project.terms_hash.hex()}"
+    )
+    return ChampionRecord(sha256(identity.encode()).hexdigest()[:32], champion.content.hex())

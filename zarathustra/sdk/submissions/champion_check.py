@@ -1,0 +1,121 @@
+"""Checks, before a bond is paid, whether the champion has changed while the contributor was training.
+
+The contracts limit the loss to one fee only if the champion changes after the commit.
+"""
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.core.digests import cid_hash
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.formatting.turns import RESTORE_TICKET
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
+from zarathustra.formats.versions import has_goal
+from zarathustra.scoring.owner_code.consent import Consent
+from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
+from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.submissions.attempts import Attempts
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+LOSES_BOND: Final = (Outcome.WORSE, Outcome.INVALID)
+OVERRIDE: Final = "To submit anyway, pass --force (force=True in Python)"
+PREDICTIONS: Final = {
+    Outcome.IMPROVED: "your model beats it too",
+    Outcome.NOT_IMPROVED: "your model will probably miss, which costs at most the fee",
+}
+
+TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
+
+
+async def validate_may_score(reader: Reader, project_id: ProjectId) -> None:
+    """Raise Invalid unless a submission may start a dry run by itself, and that run would predict the verdict."""
+    if await reader.market.find_gate(project_id) is not None:
+        raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")
+    spec = await fetch_spec(reader, project_id, "evaluator")
+    if spec.has_python_evaluator and not Consent.SANDBOXED.is_given(spec.get_file("evaluator")):
+        raise Invalid(Reason.BAD_EVALUATOR, "you have not run the owner's Python code in this machine's sandbox")
+
+
+@dataclass(frozen=True)
+class ChampionCheck:
+    """The last check before a commit. With `force`, it only reports a new champion, and scores nothing."""
+
+    reader: Reader
+    tickets: TicketFolder
+    notify: Notify
+    score: TryModel = try_model
+    force: bool = False
+
+    async def run(self, model: bytes, attempts: Attempts) -> None:
+        """Raise Invalid(NEW_CHAMPION) if a new champion would cost the bond, or might in a project with a goal."""
+        project_id, checked = attempts.ticket.project_id, None
+        self._warn_of_lost_tickets(attempts)
+        # Scoring takes time, in which yet another model can win.
+        while (record := await fetch_champion_record(self.reader, project_id)) != checked:
+            await self._check_against(record, model, attempts)
+            checked = record
+
+    def _warn_of_lost_tickets(self, attempts: Attempts) -> None:
+        for index, commitment in attempts.unrecognized.items():
+            if not self.tickets.has_ticket(attempts.ticket.chain_id, attempts.ticket.project_id, commitment):
+                why = f"Your submission {index} is not revealed, and this file does not restore its missing ticket."
+                self.notify(build_warning(f"{why} {RESTORE_TICKET} This file pays a bond of its own."))
+
+    async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> None:
+        project_id, cid = attempts.ticket.project_id, attempts.ticket.parameters_cid
+        project, seen = await self.reader.market.fetch_project(project_id), record.list_seen()
+        champion = project.champion_index
+        is_baseline = champion == BASELINE_INDEX
+        is_copy = cid == project.params.parameters_cid if is_baseline else cid_hash(cid).hex() == record.champion
+        if is_copy:
+            self.notify(
+                build_warning("This model is already the champion, so it cannot win, and can cost you the fee.")
+            )
+        elif seen - {record.champion} or _was_overtaken(attempts, champion):
+            news = f"submission {champion} has become the champion since you started"
+            self.notify(Notice("new champion", news, {"new_champion": champion}))
+            if not self.force:
+                await self._require_safe(project_id, record, model, cid)
+        elif not seen and not is_baseline and await self._has_goal(project_id):
+            why = "This machine has not seen the champion, and a clearly worse model loses its bond."
+            self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
+
+    async def _require_safe(self, project_id: ProjectId, record: ChampionRecord, model: bytes, cid: Cid) -> None:
+        try:
+            outcome = record.find_dry_run(cid) or await self._dry_run(project_id, model)
+        except ZarathustraError as error:
+            why = (
+                f"your model was not tried against the new champion ({error.message}). "
+                f"`zarathustra submission dry-run {project_id} FILE` shows whether it would lose its bond"
+            )
+            if await self._has_goal(project_id):
+                raise Invalid(Reason.NEW_CHAMPION, f"{why}. Then submit again. {OVERRIDE}") from error
+            self.notify(build_warning(why))
+            return
+        if outcome in LOSES_BOND:
+            why = f"your model is {outcome.name} in a dry run against the new champion, and would lose its bond"
+            advice = f"Get the champion with `zarathustra project pull {project_id} FOLDER`, and train on"
+            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {advice}. {OVERRIDE}")
+        self.notify(Notice("dry run", PREDICTIONS.get(outcome, f"{outcome.name}, which does not cost the bond")))
+
+    async def _dry_run(self, project_id: ProjectId, model: bytes) -> Outcome:
+        await validate_may_score(self.reader, project_id)
+        return (await self.score(self.reader, project_id, model)).outcome
+
+    async def _has_goal(self, project_id: ProjectId) -> bool:
+        return has_goal((await fetch_spec(self.reader, project_id, "evaluator")).get_file("evaluator"))
+
+
+def _was_overtaken(attempts: Attempts, champion: SubmissionIndex) -> bool:
+    """Return whether the model's earlier attempts point to a new champion. Every machine can see them."""
+    return champion != BASELINE_INDEX and any(
+        index < champion or stored.outcome in (Outcome.WORSE, Outcome.UNREVEALED)
+        for index, stored in attempts.finished.items()
+    )

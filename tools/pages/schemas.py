@@ -129,7 +129,7 @@ def build_open_architecture() -> Schema:
 
 
 def build_module_architecture() -> Schema:
-    """Build the JSON Schema of `architecture/4`."""
+    """Build the JSON Schema of `architecture/4` and `architecture/5`, which have the same keys."""
     shape, size = _list(_whole(1, MAX_DIMENSION), 1, MAX_RANK - 1), _whole(1, module_state.MAX_SIZE)
     an_input = _object(
         {"id": _text(IDENTIFIER), "shape": shape, "dtype": {"const": "float32"}}, required=("id", "shape")
@@ -149,7 +149,7 @@ def build_module_architecture() -> Schema:
         architecture.ARCHITECTURE_4,
         "A converted torch module. Submissions have the names of its state dict.",
         {
-            "format": {"const": architecture.ARCHITECTURE_4},
+            "format": {"enum": list(architecture.MODULE_FORMATS)},
             "engine": {"enum": [name for name, engine in ENGINE_SPECS.items() if not engine.is_legacy]},
             "takes": _list(batch, 1, architecture.MAX_INPUTS, "the module's inputs; shapes omit the batch"),
             "returns": _list(batch, 1, architecture.MAX_OUTPUTS, "the module's outputs"),

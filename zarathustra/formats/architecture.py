@@ -1,4 +1,4 @@
-"""Parser for `architecture/1` and `architecture/4`, which describe a neural network as a flat list of typed ops.
+"""Parser for `architecture/1`, `/4` and `/5`, which describe a neural network as a flat list of typed ops.
 
     {"format": "architecture/1",
      "inputs":  [{"id": "x", "shape": [1], "dtype": "float32"}],
@@ -18,7 +18,8 @@ with higher limits, which not all operators serve. The others are legacy engines
 bit-exact too, while `cpu` (the default) and `cuda` use PyTorch and need operators with similar CPUs or GPUs.
 
 `architecture/4` is a converted torch module. Its weights file has the names of the module's state dict, and its base
-says where each weight goes in the graph. See `module_state` and `parameters`.
+says where each weight goes in the graph. See `module_state` and `parameters`. `architecture/5` has the same keys, but
+its base stores each frozen tensor once, so that a pretrained model fits. See `base_views`.
 
 Shapes, costs and limits are checked with closed-form formulas in pure Python, before any tensor is allocated.
 """
@@ -67,6 +68,7 @@ from zarathustra.formats.strict_json import expect_object, parse_object, validat
 __all__ = [
     "ARCHITECTURE_3",
     "ARCHITECTURE_4",
+    "ARCHITECTURE_5",
     "BATCH_ELEMENTS",
     "CPU",
     "CUDA",
@@ -81,6 +83,7 @@ __all__ = [
     "MAX_MODULE_NODES",
     "MAX_NODES",
     "MAX_OUTPUTS",
+    "MODULE_FORMATS",
     "MODULE_KEYS",
     "MODULE_OPERATIONS",
     "OPEN_FORMAT",
@@ -98,6 +101,8 @@ FORMAT = "architecture/1"
 OPEN_FORMAT = "architecture/2"  # see `open_architecture`
 ARCHITECTURE_3 = "architecture/3"  # the same, with more ops
 ARCHITECTURE_4 = "architecture/4"
+ARCHITECTURE_5 = "architecture/5"
+MODULE_FORMATS = (ARCHITECTURE_4, ARCHITECTURE_5)
 OPEN_FORMATS = (OPEN_FORMAT, ARCHITECTURE_3)
 REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
 MODULE_KEYS = (*REQUIRED_KEYS, "engine", "base", "weights", "fixed", "takes", "returns")
@@ -129,11 +134,12 @@ class Architecture:
     batch_work: int
     has_lazy_logits: bool  # the final logits are computed a few positions at a time, as the loss needs them
     output_bounds: tuple[float, ...] = ()  # in an open-architecture project, outputs are clipped to ± these
-    # Only an `architecture/4` has these four. Its graph computes in float32, whatever the module takes and returns.
+    # Only a converted module has these four. Its graph computes in float32, whatever the module takes and returns.
     weights: tuple[StateTensor, ...] = ()
     fixed: tuple[StateTensor, ...] = ()  # the module's other tensors, which contributors cannot change
     takes: tuple[BatchType, ...] = ()
     returns: tuple[BatchType, ...] = ()
+    has_compact_base: bool = False  # an `architecture/5`, whose base may have views and 16-bit floats
 
     @property
     def engine_spec(self) -> EngineSpec:
@@ -200,7 +206,7 @@ def parse_architecture(raw: bytes) -> Architecture:
     document = parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES)
     if document.get("format") in OPEN_FORMATS:
         raise Invalid(Reason.BAD_FORMAT, "this needs a fixed architecture, but the project has an open architecture")
-    if document.get("format") == ARCHITECTURE_4:
+    if document.get("format") in MODULE_FORMATS:
         return _parse_module(document)
     if document.get("format") != FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "format is not architecture/1")
@@ -220,20 +226,25 @@ def parse_architecture(raw: bytes) -> Architecture:
 
 
 def _parse_module(document: dict[str, object]) -> Architecture:
-    """Parse an `architecture/4`."""
+    """Parse an `architecture/4` or `architecture/5`."""
     validate_keys(document, "architecture", required=MODULE_KEYS)
     engine, inputs = _parse_engine(document["engine"]), parse_inputs(document["inputs"])
     if engine.is_legacy or any(item.is_integer for item in inputs):
-        raise Invalid(Reason.BAD_ARGUMENT, f"{ARCHITECTURE_4} needs a float32 engine and float32 inputs")
+        raise Invalid(Reason.BAD_ARGUMENT, f"{document['format']} needs a float32 engine and float32 inputs")
     _parse_base_fields(document["base"], "cid")
-    nodes = parse_nodes(document["nodes"], inputs, GraphRules(engine.name, MODULE_OPERATIONS, MAX_MODULE_NODES))
+    is_compact = document["format"] == ARCHITECTURE_5
+    rules = GraphRules(engine.name, MODULE_OPERATIONS, MAX_MODULE_NODES, counts_parameters=not is_compact)
+    nodes = parse_nodes(document["nodes"], inputs, rules)
     outputs = parse_node_ids(document["outputs"], "outputs", nodes, high=MAX_OUTPUTS)
     validate_used(nodes, outputs)  # a module may ignore an input
     graph = build_architecture(inputs, nodes, outputs, engine=engine.name)
     weights, fixed = parse_state(document["weights"], document["fixed"])
     count = enforce_limit("parameters", sum(one.size for one in weights + fixed), engine.price.max_parameters)
     # Loading a model concatenates its weights, and copies them into the nodes' tensors.
-    copies = count + sum(prod(spec.shape) for spec in graph.tensors.values())
+    if is_compact:  # a node's `resident` pays for its tensor and a packed copy, and the fixed state stays in the file
+        copies = sum(one.size for one in weights)
+    else:
+        copies = count + sum(prod(spec.shape) for spec in graph.tensors.values())
     resident = copies + sum(node.resident for node in nodes)
     enforce_limit("weights, counted for each copy", resident, engine.price.max_resident_elements)
     return replace(
@@ -241,6 +252,7 @@ def _parse_module(document: dict[str, object]) -> Architecture:
         frozen=frozenset(node.id for node in nodes),
         weights=weights,
         fixed=fixed,
+        has_compact_base=is_compact,
         takes=parse_batch_types(document["takes"], "takes", graph.taken_shapes),
         returns=parse_batch_types(document["returns"], "returns", graph.output_shapes),
     )

@@ -17,6 +17,7 @@ ROLES: Final = ("parameter", "buffer", "attribute")  # an attribute is any tenso
 PARAMETER, BUFFER, ATTRIBUTE = ROLES
 BATCH_DTYPES: Final = ("float32", "int64", "bool")
 FIXED_PREFIX: Final = "fixed:"  # of the fixed state in a base file; no node id has a colon
+CALL_NOTE: Final = "call"  # in a base's metadata: the graph is not simply the module's `forward` on its inputs
 COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter affects no output, so no file has it
 MAX_TENSORS: Final = 2048
 MAX_SIZE: Final = 2**28  # of one axis; the engine's limits bound the total

@@ -71,6 +71,7 @@ class GraphRules:
     engine: str
     ops: Mapping[str, Operation]
     max_nodes: int
+    counts_parameters: bool = True  # False if nodes may view one stored tensor, which the caller then counts once
 
 
 def parse_inputs(value: object, *, is_open: bool = False) -> tuple[Input, ...]:
@@ -111,7 +112,8 @@ def parse_nodes(value: object, inputs: tuple[Input, ...], rules: GraphRules) -> 
         shapes[node.id], layouts[node.id] = node.cost.shape, node.layout
         nodes.append(node)
         # Checked after every node, so that the numbers stay small even for a long list.
-        parameters = enforce_limit("parameters", parameters + node.parameters, price.max_parameters)
+        if rules.counts_parameters:
+            parameters = enforce_limit("parameters", parameters + node.parameters, price.max_parameters)
         resident = enforce_limit("weights, counted for each use", resident + node.resident, price.max_resident_elements)
         flops = enforce_limit("FLOPs", flops + node.cost.flops, price.max_sample_flops)
         activations = enforce_limit("activations", activations + node.activations, price.max_sample_activations)

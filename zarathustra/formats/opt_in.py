@@ -6,7 +6,7 @@ These features are opt-in because operators on older software versions do not su
 from contextlib import suppress
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import ARCHITECTURE_4, FLOAT32, OPEN_FORMATS
+from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMATS
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
@@ -16,7 +16,8 @@ from zarathustra.formats.versions import find_opt_in_format
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     """Return the formats and engines that an operator must enable in its FORMATS setting to score these files.
 
-    The engine `float32-large` is reported as `float32`, and `architecture/3` needs `architecture/2` as well.
+    The engine `float32-large` is reported as `float32`, `architecture/3` needs `architecture/2` as well, and
+    `architecture/5` needs `architecture/4`.
 
     This looks only at the declared names and does not validate the files, because two software versions may reject a
     file for different reasons.
@@ -28,11 +29,16 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
             names.append(FLOAT32)
         if document.get("format") in OPEN_FORMATS:
             names += OPEN_FORMATS[: OPEN_FORMATS.index(document["format"]) + 1]
-        if document.get("format") == ARCHITECTURE_4:
-            names.append(ARCHITECTURE_4)
+        if document.get("format") in MODULE_FORMATS:
+            names += MODULE_FORMATS[: MODULE_FORMATS.index(document["format"]) + 1]
     return names
 
 
 def list_open_formats(architecture: bytes) -> list[str]:
     """Return the open formats that a network must list for an architecture, oldest first. A fixed one needs none."""
     return [name for name in list_opt_ins(architecture, b"") if name in OPEN_FORMATS]
+
+
+def list_module_formats(architecture: bytes) -> list[str]:
+    """Return the formats that a network must list for a converted torch module, oldest first."""
+    return [name for name in list_opt_ins(architecture, b"") if name in MODULE_FORMATS]

@@ -4,10 +4,11 @@ Tensors may be F32, F16 or BF16, and are converted losslessly to float32. All va
 base model uses the same format for its frozen tensors.
 
 In `architecture/4`, weights have the names of the owner's module and may have any finite value. The base has every
-node's tensors, each as constants or as I32 positions in the concatenated weights, and the module's fixed state.
+node's tensors, each as constants or as I32 positions in the concatenated weights, and the module's fixed state. In
+`architecture/5`, the base's floats may have 16 bits, and a node's constants may be a view of the fixed state.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from math import prod
 from typing import Any
 
@@ -18,12 +19,13 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.base_views import resolve_view
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
-from zarathustra.formats.module_state import FIXED_PREFIX
+from zarathustra.formats.module_state import FIXED_PREFIX, StateTensor
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.ops.contents import validate_tensors
 from zarathustra.formats.ops.costs import TensorSpec
-from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_tensors
+from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_metadata, read_tensors
 
 MAX_MAGNITUDE = 1e3  # larger weights are only useful if they cancel, which loses precision
 # numpy has no bfloat16: its bits are read as integers.
@@ -125,18 +127,31 @@ def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
         raise Invalid(Reason.BAD_DATA, f"base: {error.message}", **error.details) from error
 
 
+def iter_fixed_state(architecture: Architecture, raw: bytes) -> Iterator[tuple[StateTensor, NDArray[Any]]]:
+    """Yield a module's fixed tensors from its base, with 16-bit floats as float32. Raises Invalid(BAD_DATA)."""
+    try:
+        tensors = _read_module_base(architecture, raw, _read_views(architecture, raw))
+    except Invalid as error:
+        raise Invalid(Reason.BAD_DATA, f"base: {error.message}", **error.details) from error
+    for one in architecture.fixed:
+        stored = tensors[FIXED_PREFIX + one.name]
+        yield one, _upcast_to_float32(stored) if stored.dtype in DTYPES.values() else stored
+
+
 def _parse_module_base(architecture: Architecture, raw: bytes) -> Tensors:
-    """Parse the base of an `architecture/4`. With a valid base, all valid weights make a valid model."""
-    specs = architecture.base_tensors
-    shapes = {name: spec.shape for name, spec in specs.items()}
-    shapes |= {FIXED_PREFIX + one.name: one.stored_shape for one in architecture.fixed}
-    tensors = read_tensors(raw, shapes, lambda name: _get_base_dtypes(specs.get(name)))
+    """Parse the base of a converted module. With a valid base, all valid weights make a valid model.
+
+    The fixed state stays as it is stored, because the memory limits count only the nodes' tensors.
+    """
+    specs, views = architecture.base_tensors, _read_views(architecture, raw)
+    tensors = _read_module_base(architecture, raw, views)
+    floats = {name: one for name, one in tensors.items() if one.dtype in DTYPES.values()}
     ends = np.cumsum([0, *(one.size for one in architecture.weights)])
     is_variance = np.array([True, *(spec.name == "running_var" for spec in architecture.tensors.values())])
     for name, spec in specs.items():
-        stored = tensors[name]
-        if stored.dtype.kind == "f":
-            convert_floats(name, stored, spec, max_magnitude=np.inf)
+        stored = resolve_view(views[name], floats, spec.shape) if name in views else tensors[name]
+        if stored.dtype in DTYPES.values():
+            tensors[name] = convert_floats(name, stored, spec, max_magnitude=np.inf)
         elif holds_positions(stored, spec) and not 0 <= stored.min() <= stored.max() <= ends[-1]:
             raise Invalid(Reason.OUT_OF_RANGE, "a position is outside of the weights", name=name)
         elif spec.name == "running_var" and not is_variance[ends.searchsorted(stored)].all():
@@ -145,12 +160,30 @@ def _parse_module_base(architecture: Architecture, raw: bytes) -> Tensors:
     return tensors
 
 
-def _get_base_dtypes(spec: TensorSpec | None) -> Dtypes:
+def _read_views(architecture: Architecture, raw: bytes) -> dict[str, str]:
+    """Return the metadata entries that replace a node's tensor. The other entries are notes for clients."""
+    if not architecture.has_compact_base:
+        return {}
+    specs = architecture.base_tensors
+    views = {name: view for name, view in read_metadata(raw).items() if name in specs}
+    if any(specs[name].dtype != "F32" for name in views):
+        raise Invalid(Reason.BAD_HEADER, "a view cannot replace indices")
+    return views
+
+
+def _read_module_base(architecture: Architecture, raw: bytes, views: Mapping[str, str]) -> Tensors:
+    specs = architecture.base_tensors
+    shapes = {name: spec.shape for name, spec in specs.items() if name not in views}
+    shapes |= {FIXED_PREFIX + one.name: one.stored_shape for one in architecture.fixed}
+    constants = DTYPES if architecture.has_compact_base else {"F32": DTYPES["F32"]}
+    return read_tensors(raw, shapes, lambda name: _get_base_dtypes(specs.get(name), constants))
+
+
+def _get_base_dtypes(spec: TensorSpec | None, constants: Dtypes) -> Dtypes:
     if spec is None:
-        return FIXED_DTYPES
+        return {**FIXED_DTYPES, **constants}
     if spec.dtype in POSITIONS:
         return POSITIONS
-    constants = {"F32": DTYPES["F32"]}
     return constants if spec.name == "key" else {**constants, **POSITIONS}  # a Lookup's keys must stay sorted
 
 

@@ -7,7 +7,7 @@ from typing import Literal, Self, TypeAlias, TypedDict, Unpack
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
-from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture, parse_architecture
+from zarathustra.formats.architecture import MODULE_FORMATS, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251
 from zarathustra.formats.evaluators.holdout import Holdout, find_holdout  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
@@ -76,10 +76,10 @@ class ProjectSpec:
 
     @cached_property
     def has_own_module(self) -> bool:
-        """Whether the architecture is an owner's torch module, whose entries are state dicts (`architecture/4`)."""
+        """Whether the architecture is an owner's torch module, whose entries are state dicts."""
         with suppress(Invalid):
             document = parse_object(self.get_file("architecture"), max_bytes=MAX_ARCHITECTURE_BYTES)
-            return document.get("format") == ARCHITECTURE_4
+            return document.get("format") in MODULE_FORMATS
         return False
 
     @property

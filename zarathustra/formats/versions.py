@@ -27,7 +27,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import ARCHITECTURE_4, FLOAT32, OPEN_FORMATS
+from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMATS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import parse_object
 
@@ -42,7 +42,7 @@ EVALUATOR_7: Final = "evaluator/7"
 # operators enable them only after the whole network has upgraded.
 OPT_IN_JSON_FORMATS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
 OPT_IN_EVALUATORS: Final = (*OPT_IN_JSON_FORMATS, EVALUATOR_7)
-OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)  # `float32` covers `float32-large`
+OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS, *MODULE_FORMATS)  # `float32` covers both sizes
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_JSON_FORMATS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
 ALTERNATIVES: Final = {

@@ -45,7 +45,11 @@ def read_document(path: Path, *, max_bytes: int) -> bytes:
         document = parse_object(raw, max_bytes=max_bytes)
     except Invalid as error:
         raise Invalid(error.reason, error.message, path=path, **error.details) from error
-    return normalize_document(raw, document)
+    tidy = normalize_document(raw, document)
+    if len(tidy) <= max_bytes:
+        return tidy
+    # Indentation would push a large converted module over the limit.
+    return min(json.dumps(json.loads(tidy), ensure_ascii=False, separators=(",", ":")).encode(), raw, key=len)
 
 
 def normalize_document(raw: bytes, document: Mapping[str, Any]) -> bytes:

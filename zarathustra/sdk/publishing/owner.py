@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
-from zarathustra.formats.architecture import ARCHITECTURE_3, ARCHITECTURE_4, OPEN_FORMAT, Architecture
+from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMAT, Architecture
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
@@ -25,7 +25,7 @@ from zarathustra.formats.metadata_changes import has_other_terms
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_3_OPERATIONS
-from zarathustra.formats.opt_in import list_open_formats
+from zarathustra.formats.opt_in import list_module_formats, list_open_formats
 from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.versions import find_level, find_opt_in_format
 from zarathustra.legacy.exact_engine.rounding import describe_small_columns, validate_no_leak
@@ -156,8 +156,8 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
         why = f"this network's operators have not enabled {ARCHITECTURE_3}: in the architecture, change the format to"
         later = ", ".join(ARCHITECTURE_3_OPERATIONS)
         raise Invalid(Reason.BAD_TERMS, f"{why} {OPEN_FORMAT} and remove the ops {later}, or run `project init` again")
-    if artefacts.spec.has_own_module and ARCHITECTURE_4 not in network.formats:
-        why = f"this network's operators have not enabled {ARCHITECTURE_4}, which a project from a torch module needs"
+    if missing := [name for name in list_module_formats(artefacts.architecture) if name not in network.formats]:
+        why = f"this network's operators have not enabled {missing[0]}, which this torch module needs"
         raise Invalid(Reason.BAD_TERMS, f"{why}: ask them to upgrade, and to add it to FORMATS and the network file")
     if find_level(artefacts.evaluator) and (needed := find_opt_in_format(artefacts.evaluator)) not in network.formats:
         why = f"this network's operators have not enabled {needed}: remove the level, and use the earlier format"

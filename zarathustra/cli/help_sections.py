@@ -79,7 +79,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
     },
     "project init": {
         "A continuous project from your PyTorch model": (
-            "--module --evaluator --weights --higher-is-better --best --reward --duration"
+            "--module --evaluator --weights --goal --higher-is-better --best --reward --duration"
         ),
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",

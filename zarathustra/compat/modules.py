@@ -342,6 +342,7 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.sdk.contributing.signed_reveals": "zarathustra.sdk.submissions.signed_reveals",
     "zarathustra.sdk.contributing.tickets": "zarathustra.sdk.submissions.tickets",
     "zarathustra.sdk.contributing.turns": "zarathustra.sdk.submissions.turns",
+    "zarathustra.sdk.continuous.scaling": "zarathustra.sdk.continuous.without_goal",
     "zarathustra.sdk.contributor": "zarathustra.sdk.submissions.contributor",
     "zarathustra.sdk.converters": "zarathustra.converters",
     "zarathustra.sdk.converters.arithmetic": "zarathustra.converters.graph.arithmetic",

@@ -14,7 +14,7 @@ from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.network.config import Network
 
-MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "higher_is_better", "best", "reward", "duration")
+MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration")
 SHARED_OPTIONS: Final = ("metric", "licence")
 
 
@@ -31,22 +31,33 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             type=FILE,
             help="With --module: a Python file that defines evaluate(model, rng), generate(rng, n), or both.",
         ),
-        click.option("--weights", type=FILE, help="With --module: the state dict to beat. By default it is untrained."),
+        click.option(
+            "--weights",
+            type=FILE,
+            help="With --module: the trained state dict to beat. An untrained model gives rewards away.",
+        ),
+        click.option(
+            "--goal",
+            type=float,
+            metavar="VALUE",
+            help="With --module: the value that earns the whole reward. Every halving of the error on the way earns "
+            "about the same. Without it, the project gets the linear pay and the clips of release 0.7.0.",
+        ),
         click.option(
             "--higher-is-better/--lower-is-better",
             default=None,
-            help="With --module: whether evaluate returns scores or losses. By default, an array holds losses.",
+            help="With --module: whether evaluate returns scores or losses. By default, lower is better.",
         ),
         click.option(
             "--best",
             type=float,
             metavar="VALUE",
-            help="With --module: the value of a perfect model. By default 0 for a loss that is not negative.",
+            help="With --module: the value of a perfect model, such as 0 for an error or 1 for an accuracy.",
         ),
         click.option(
             "--reward",
             metavar="AMOUNT",
-            help=f"With --module: what the whole way from your model to --best earns. By default {REWARD}.",
+            help=f"With --module: what the whole way from your model to --goal earns. By default {REWARD}.",
         ),
         click.option(
             "--duration",

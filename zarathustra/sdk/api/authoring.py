@@ -34,6 +34,7 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     example: Any,
     evaluator: str | PathLike[str],
     *,
+    goal: float | None = None,
     metric: str | None = None,
     higher_is_better: bool | None = None,
     best: float | None = None,
@@ -51,17 +52,20 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
 
     Args:
         folder: A new or empty folder.
-        module: The `torch.nn.Module`, with the weights to beat. Contributors can change its trainable parameters and
-            BatchNorm statistics. Its other tensors stay fixed.
+        module: The `torch.nn.Module`, with the trained weights to beat. Contributors can change its trainable
+            parameters and BatchNorm statistics. Its other tensors stay fixed.
         example: A batch of inputs: a tensor or array, or a tuple of them. With None, it is taken from the evaluator.
         evaluator: The path of a Python file that defines `evaluate(model, rng)`, `generate(rng, n)`, or both.
             `evaluate` calls the model on NumPy arrays, and returns one loss per sample, or one number. `generate`
             returns the inputs and targets of `n` samples, on which contributors train.
+        goal: The value of your metric that earns the whole reward. On the way there, every halving of the distance to
+            `best` earns about the same. Without a goal, the project gets the linear pay and the clips of release 0.7.0.
         metric: Without `evaluate`: "mse", "mae", "rmse", "r2", "accuracy", "log-loss", "f1" or "auc". With it, the name
             under which its values are shown.
-        higher_is_better: Whether `evaluate` returns scores instead of losses. One number needs True or False.
-        best: The value of a perfect model, which earns the whole reward. By default 0 for a loss that is not negative.
-        reward: What the whole way from your module to `best` earns, such as "2 ETH" or "5000 USDC".
+        higher_is_better: Whether `evaluate` returns scores instead of losses. By default, lower is better.
+        best: The value of a perfect model, such as 0 for an error. By default 0 or 1, if your module's values show
+            that limit.
+        reward: What the whole way from your module to the goal earns, such as "2 ETH" or "5000 USDC".
         duration: How long the project takes submissions: a `timedelta`, or a string such as "90d".
         title: By default the folder's name.
         description: By default the docstring of the evaluator's file.
@@ -72,15 +76,17 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         The module's two scores, the derived terms, and any warnings.
 
     Raises:
-        Invalid: The folder is not empty, or operators could not reproduce your score. The message names the cause.
+        Invalid: The folder is not empty, the goal is no better than your module, or operators could not reproduce your
+            score. The message names the cause.
         Retry: This machine cannot run the operators' sandbox.
 
     Example:
-        print(zarathustra.create_continuous("burgers", Surrogate(), torch.zeros(1, 64), "evaluator.py"))
+        print(zarathustra.create_continuous("burgers", trained, torch.zeros(1, 64), "evaluator.py", goal=1e-5, best=0))
     """
     from zarathustra.sdk.continuous.creation import create_project  # needs torch
 
     options = ContinuousOptions(
+        goal=goal,
         metric=metric,
         higher_is_better=higher_is_better,
         best=best,

@@ -21,6 +21,7 @@ class ContinuousOptions:
     description: str | None = None
     licence: str | None = None
     metric: str | None = None
+    goal: float | None = None
     best: float | None = None
     higher_is_better: bool | None = None
     source: str | None = None

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass
 from math import inf
-from typing import Final
+from typing import Final, SupportsFloat
 
 import numpy as np
 
@@ -19,16 +19,18 @@ from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.python_imports import (
     EXTENDED_IMPORTS,
+    GOAL_IMPORTS,
     iter_imports,
     remove_unreachable_blocks,
     validate_imports,
 )
 from zarathustra.formats.work import Effort
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous import limits, supervised
+from zarathustra.sdk.continuous import limits, supervised, with_goal, without_goal
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
+from zarathustra.sdk.continuous.goals import Objective
+from zarathustra.sdk.continuous.non_finite import require_no_reward_for_non_finite
 from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays
-from zarathustra.sdk.continuous.scaling import Scaling, choose_scaling, require_losses
 from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.continuous.torch_model import TorchModel, list_arrays
 from zarathustra.sdk.continuous.trial import TorchTrial, score_in_torch
@@ -55,15 +57,27 @@ class PreparedEvaluator:
 
     source: bytes
     trial: TorchTrial
-    scaling: Scaling
+    plan: limits.Plan
     sample: Sequence[Array]
     warnings: Sequence[str]
 
 
+@dataclass(frozen=True)
+class _Training:
+    """Published training data for contributors, and the wrapper's setting that names a loss for them."""
+
+    sample: Sequence[Array]
+    settings: Mapping[str, str]
+    warnings: Sequence[str] = ()
+
+
 def validate_evaluator(file: OwnFile, options: ContinuousOptions) -> None:
     """Raise Invalid for the mistakes that show without running the file."""
+    if options.goal is not None and (not isinstance(options.goal, SupportsFloat) or isinstance(options.goal, bool)):
+        raise Invalid(Reason.BAD_ARGUMENT, f"the goal must be a number in your metric's unit, not {options.goal!r}")
     imports = dict(iter_imports(remove_unreachable_blocks(deepcopy(file.tree))))
-    validate_imports(imports, EXTENDED_IMPORTS | {versions.__name__})
+    allowed = EXTENDED_IMPORTS if options.goal is None else GOAL_IMPORTS
+    validate_imports(imports, allowed | {versions.__name__})
     if file.find_function("evaluate"):
         return
     if not file.find_function("generate"):
@@ -80,36 +94,68 @@ def prepare_evaluator(
     file: OwnFile, signature: Signature, architecture: Architecture, options: ContinuousOptions
 ) -> PreparedEvaluator:
     """Run the evaluator in torch, and derive its scale and settings. Raises Invalid if it cannot be published."""
-    model, declared, warnings = signature.model, limits.read_declared_settings(file), []
+    declared = limits.read_declared_settings(file)
     metric = None if file.find_function("evaluate") else supervised.find_metric(options.metric or "")
     if metric:
-        file = _add_metric(file, model, architecture, metric, declared)
+        file = _add_metric(file, signature.model, architecture, metric, declared)
     trial = score_in_torch(file, signature, options.metric, declared.get("LOSS_RANGE", inf))
-    scaling = _choose_scaling(file, trial, metric, options)
-    settings = limits.derive_settings(trial.rounds, scaling, declared)
-    samples, calls = int(settings["SAMPLES"]), int(settings["CALLS"])
-    if declared.get("CALLS", 0) < calls and limits.has_variable_calls(file, trial.rounds):
-        settings["CALLS"] = limits.count_spare_calls(architecture, samples, calls)
-        warnings.append(
-            f"Your module needed up to {calls:,} calls per round, but a better one may need more, so the limit is "
-            f"{settings['CALLS']:,}. A model that exceeds it is invalid: set CALLS in your file to the real maximum."
+    objective = _build_objective(metric, options)
+    if objective.goal is None:
+        plan = without_goal.plan_scoring(file, trial, architecture, objective, declared)
+    else:
+        plan = with_goal.plan_scoring(trial, architecture, objective, declared)
+    if "HANDLES_NON_FINITE" in plan.settings:
+        require_no_reward_for_non_finite(file, signature, trial, plan)
+
+    training = _prepare_training(file, signature, metric, rows=min(plan.effort.samples, DEFAULT_SAMPLES))
+    source = write_evaluator(file, _build_wrapper(plan, trial, signature, training.settings))
+    warnings = [
+        *plan.warnings,
+        *training.warnings,
+        *_check_own_clip(trial),
+        *_check_precision(signature, training.sample),
+    ]
+    return PreparedEvaluator(source, trial, plan, training.sample, warnings)
+
+
+def _build_objective(metric: Metric | None, options: ContinuousOptions) -> Objective:
+    goal, best = (None if value is None else float(value) for value in (options.goal, options.best))
+    if metric:
+        return Objective(
+            metric.label, metric.is_higher_better, goal, best, limit=1.0 if metric.is_higher_better else 0.0
         )
-    sample, hint = [], {}
+    name = options.metric or ("score" if options.higher_is_better else "loss")
+    return Objective(name, options.higher_is_better, goal, best)
+
+
+def _prepare_training(file: OwnFile, signature: Signature, metric: Metric | None, *, rows: int) -> _Training:
+    sample, settings = [], {}
     try:
-        sample = _generate_sample(file, min(samples, DEFAULT_SAMPLES)) if file.find_function("generate") else []
+        sample = _generate_sample(file, rows) if file.find_function("generate") else []
         with file.explaining_errors():
-            rows, flat = [one[:256] for one in sample], TorchModel(model.module, signature.example)
-            if rows and signature.is_plain and (loss := supervised.choose_training_loss(flat, rows, metric)):
-                hint = {"TRAINING_LOSS": loss.value}
+            batch, flat = [array[:256] for array in sample], TorchModel(signature.model.module, signature.example)
+            if batch and signature.is_plain and (loss := supervised.choose_training_loss(flat, batch, metric)):
+                settings = {"TRAINING_LOSS": loss.value}
     except Invalid as error:
-        warnings.append(f"Contributors cannot train on the data of generate(rng, n): {error.message}")
-    if any(one.values.max() > trial.highest_loss for one in trial.rounds):
-        warnings.append(f"Some of your module's losses exceed your LOSS_RANGE, and count as {trial.highest_loss:g}.")
-    highest_loss = None if "LOSS_RANGE" in settings else declared.get("LOSS_RANGE")  # or operators clip them
-    needs_adapter = signature.needs_adapter or any(one.needs_adapter for one in trial.rounds)
-    warnings += _check_precision(signature, sample)
-    wrapper = Wrapper(scaling.scale, {**settings, **hint}, highest_loss, signature.adapter if needs_adapter else "")
-    return PreparedEvaluator(write_evaluator(file, wrapper), trial, scaling, sample, warnings)
+        return _Training(sample, {}, [f"Contributors cannot train on the data of generate(rng, n): {error.message}"])
+    return _Training(sample, settings)
+
+
+def _build_wrapper(plan: limits.Plan, trial: TorchTrial, signature: Signature, hints: Mapping[str, str]) -> Wrapper:
+    must_clip = trial.highest_loss < inf and "LOSS_RANGE" not in plan.settings  # with that setting, operators clip
+    needs_adapter = signature.needs_adapter or any(trial_round.needs_adapter for trial_round in trial.rounds)
+    return Wrapper(
+        plan.scale,
+        {**plan.settings, **hints},
+        highest_loss=trial.highest_loss if must_clip else None,
+        adapter=signature.adapter if needs_adapter else "",
+    )
+
+
+def _check_own_clip(trial: TorchTrial) -> list[str]:
+    if all(trial_round.values.max() <= trial.highest_loss for trial_round in trial.rounds):
+        return []
+    return [f"Some of your module's losses exceed your LOSS_RANGE, and count as {trial.highest_loss:g}."]
 
 
 def _check_precision(signature: Signature, sample: Sequence[Array]) -> list[str]:
@@ -134,18 +180,6 @@ def _add_metric(
     ):
         samples //= 2
     return supervised.add_evaluate(file, model, data, metric, int(declared.get("SAMPLES", samples)))
-
-
-def _choose_scaling(file: OwnFile, trial: TorchTrial, metric: Metric | None, options: ContinuousOptions) -> Scaling:
-    if metric:
-        is_higher = metric.is_higher_better
-        best = float(is_higher) if options.best is None else options.best
-        return choose_scaling(trial.values, metric.label, is_higher_better=is_higher, best=best, floor=float(is_higher))
-    if options.higher_is_better is None and (function := file.find_function("evaluate")):
-        require_losses(function, trial.rounds[0].values, options.metric or "")
-    is_higher = bool(options.higher_is_better)
-    name = options.metric or ("score" if is_higher else "loss")
-    return choose_scaling(trial.values, name, is_higher_better=is_higher, best=options.best)
 
 
 def _generate_sample(file: OwnFile, rows: int) -> list[Array]:

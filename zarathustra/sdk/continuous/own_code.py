@@ -58,7 +58,7 @@ class OwnFile:
 
     def run_seeded(self, key: bytes, work: Callable[[Mapping[str, Any], np.random.Generator], Any]) -> Any:
         """Run the file with the randomness of the round with this key, and return `work(its globals, rng)`."""
-        job = RoundJob(key, 1, None, SEEDED_CALL)
+        job = RoundJob(key, 1, None, SEEDED_CALL, has_goal=True)  # other formats cannot import `random`
         with self.explaining_errors():
             return program.call_evaluator(job, lambda rng: work(self.execute(), rng))
 
@@ -83,9 +83,16 @@ class TrialRound:
     seconds: float
     checksum: int  # of all inputs
     needs_adapter: bool  # whether the operators' model could not take a call as it is
+    extremes: tuple[float, float]  # of the result, before the mean of each sample is taken
 
 
-def run_round(evaluator: OwnFile, signature: Signature, key: bytes, metric: str | None) -> TrialRound:
+def run_round(
+    evaluator: OwnFile,
+    signature: Signature,
+    key: bytes,
+    metric: str | None,
+    edit_outputs: Callable[[Any], Any] = lambda outputs: outputs,
+) -> TrialRound:
     """Run the owner's `evaluate` on the test data that operators generate from this key."""
     rows, checksum, needs_adapter, started = [], 0, False, time.thread_time()
 
@@ -96,12 +103,14 @@ def run_round(evaluator: OwnFile, signature: Signature, key: bytes, metric: str 
         rows.append(len(batches[0]))
         checksum += sum(crc32(one.tobytes()) for one in batches)
         needs_adapter |= list(map(np.shape, list_arrays(args).values())) != [one.shape for one in batches]
-        return signature.model.run(call)
+        return edit_outputs(signature.model.run(call))
 
-    values = evaluator.run_seeded(key, lambda names, rng: _parse_result(names["evaluate"](record, rng), metric))
+    result = evaluator.run_seeded(key, lambda names, rng: _parse_result(names["evaluate"](record, rng), metric))
     if not rows:
         raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
-    return TrialRound(values, rows, time.thread_time() - started, checksum, needs_adapter)
+    values = result.reshape(len(result), -1).mean(axis=1) if result.size > 1 else result.reshape(())
+    extremes = float(result.min()), float(result.max())
+    return TrialRound(values, rows, time.thread_time() - started, checksum, needs_adapter, extremes)
 
 
 def _parse_result(result: object, metric: str | None) -> Array:
@@ -116,8 +125,7 @@ def _parse_result(result: object, metric: str | None) -> Array:
     if not np.isfinite(values).all():
         why = "evaluate returned NaN or infinity for your module. If a simulation can diverge, limit its loss"
         raise Invalid(Reason.BAD_SCORE, why)
-    values = values.astype(np.float64)
-    return values.reshape(len(values), -1).mean(axis=1) if values.size > 1 else values.reshape(())
+    return values.astype(np.float64)
 
 
 def generate_arrays(evaluator: OwnFile, rows: int, key: bytes = bytes(16)) -> list[Array]:

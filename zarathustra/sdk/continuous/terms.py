@@ -1,8 +1,8 @@
 """Derives the `terms.toml` of a continuous project from its reward and its duration."""
 
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
-from decimal import Decimal
 from functools import partial
 from math import ceil
 from typing import Final
@@ -14,23 +14,19 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
 from zarathustra.drafting.options import Options
-from zarathustra.formats.measures import ONE, WORK_PER_SECOND, Measure
+from zarathustra.formats.measures import ONE, Measure
 from zarathustra.sdk.accounts.amounts import resolve_amount
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
+from zarathustra.sdk.continuous import without_goal
+from zarathustra.sdk.continuous.prices import derive_prices
 from zarathustra.sdk.network.client import OpenReader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.defaults import count_blocks_for_work
 from zarathustra.sdk.projects.fees import compute_fee
-from zarathustra.sdk.projects.prize_and_bond import compute_min_bond, derive_prize
 from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
 
-BUDGET_FEES: Final = 20
 REVEAL_SECONDS: Final = 2_400
-# Shares of the baseline's distance from a perfect score.
-MIN_GAIN: Final = 1e-4
-WORSE_TOLERANCE: Final = 1e-2
-TOLERANCE: Final = 2e-6  # NumPy's float32 functions differ between CPUs in the seventh digit
 
 TERMS: Final = """\
 # The project's rewards and rules. See docs/reference/continuous.md.
@@ -41,7 +37,7 @@ reward_rule = "linear"
 reward_rate = "{rate}"
 max_reward = "{reward}"
 pool = "{pool}"  # submissions stop once this is below max_reward; you get back what is not won
-min_gain = {min_gain:.6f}  # in the on-chain score; a proven gain below {shown_min_gain} in {name} earns nothing
+min_gain = {min_gain:.6f}  # in the on-chain score; a smaller proven gain, worth under {min_reward}, earns nothing
 worse_tolerance = {worse_tolerance:.6f}  # a model that is provably worse by more than this loses its bond
 
 fee = "{fee}"  # operators earn this for each evaluation
@@ -66,6 +62,10 @@ class Offer:
     duration: str
     market: Options
 
+    def compute_cost(self, work: int) -> Wei:
+        """Return the fee that covers the operators' gas, and this much work for each model."""
+        return compute_fee(self.reward, work=work, min_fee=self.market.min_fee, gas=self.market.gas)
+
 
 async def fetch_offer(reward: str, duration: Deadline, network: Network | None, connect: OpenReader) -> Offer:
     """Parse the reward and the duration for a network. Raises Invalid if it cannot accept them."""
@@ -80,32 +80,34 @@ async def fetch_offer(reward: str, duration: Deadline, network: Network | None, 
     return Offer(amount, format_duration(market.deadline - now).replace(",", ""), market)
 
 
-def write_terms(offer: Offer, measure: Measure, baseline: Micro, *, rounds: int, work: int, seconds: float) -> bytes:
-    """Return terms that pay the whole reward for a perfect score.
+def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, rounds: int, work: int) -> bytes:
+    """Return terms that pay the whole reward for reaching the goal or, without one, a perfect score.
 
-    `work` is the cost estimate for running one model. `seconds` is the measured time, which includes the owner's code.
+    `scores` are those of the baseline's trial rounds, and `work` is the cost estimate for scoring one model.
     """
-    market, reward, loss = offer.market, offer.reward, -baseline
+    market, reward, baseline = offer.market, offer.reward, measure.average(scores)
     token, show = market.token, partial(market.token.format, grouped=False)
-    work = max(work, round(seconds * WORK_PER_SECOND))
-    fee = compute_fee(reward, work=work, min_fee=market.min_fee, gas=market.gas)
-    min_gain = ceil(MIN_GAIN * loss)
+    if measure.goal is None:
+        end = 0
+        prices = without_goal.derive_prices(reward, offer.compute_cost(work), -baseline)
+    else:
+        end = measure.to_score(measure.goal)
+        prices = derive_prices(reward, offer.compute_cost(work), end - baseline, scores, rounds)
     return TERMS.format(
         token="" if token == ETH else f'\ntoken = "0x{token.address.hex()}"  # {token.symbol}\n',
-        name=measure.name,
         baseline=measure.format_score(baseline),
-        best=measure.format_score(0),
-        rate=show(derive_prize(reward, guaranteed=Decimal(0), full_gain=Decimal(1), baseline_loss=loss).rate),
+        best=measure.format_score(end),
+        rate=show(prices.rate),
         reward=show(reward),
         pool=show(2 * reward),
-        min_gain=min_gain / ONE,
-        shown_min_gain=measure.format_gain(min_gain),
-        worse_tolerance=WORSE_TOLERANCE * loss / ONE,
-        fee=show(fee),
-        bond=show(compute_min_bond(reward, fee)),
-        budget=show(BUDGET_FEES * fee),
+        min_gain=prices.min_gain / ONE,
+        min_reward=show(prices.rate * prices.min_gain),
+        worse_tolerance=prices.worse_tolerance / ONE,
+        fee=show(prices.fee),
+        bond=show(prices.bond),
+        budget=show(prices.budget),
         rounds=rounds,
-        tolerance=int(TOLERANCE * loss) / ONE,
+        tolerance=prices.tolerance / ONE,
         block_seconds=market.block_seconds,
         attempt_blocks=count_blocks_for_work(work, market.block_seconds),
         reveal_blocks=min(MAX_REVEAL_BLOCKS, ceil(REVEAL_SECONDS / market.block_seconds)),

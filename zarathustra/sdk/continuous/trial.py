@@ -1,5 +1,6 @@
 """The trial of a new project: scores the owner's module in torch, and checks that operators get the same score."""
 
+import re
 import secrets
 import time
 from collections.abc import Sequence
@@ -10,7 +11,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.promotion import MIN_ROUNDS, mean_score
+from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
@@ -18,6 +19,7 @@ from zarathustra.formats.measures import ONE
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.continuous.goals import Baseline
 from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound, run_round
 from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.evaluation.preflight import UNFINISHED
@@ -42,12 +44,24 @@ class TorchTrial:
     def means(self) -> Array:
         return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
 
+    @property
+    def baseline(self) -> Baseline:
+        extremes = [extreme for trial_round in self.rounds for extreme in trial_round.extremes]
+        first = self.rounds[0]
+        samples = first.values.size if first.values.ndim else max(first.rows)
+        return Baseline(self.values, self.means, (min(extremes), max(extremes)), samples)
+
+
+def get_round_key(seed: Seed, number: int) -> bytes:
+    """Return the key from which operators generate a round's test data."""
+    return sub_seed(seed, number)[:16]
+
 
 def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float) -> TorchTrial:
     """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
     seed = Seed(secrets.token_bytes(32))
     first, *others = [
-        run_round(evaluator, signature, sub_seed(seed, number)[:16], metric) for number in range(MIN_ROUNDS)
+        run_round(evaluator, signature, get_round_key(seed, number), metric) for number in range(MIN_ROUNDS)
     ]
     if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
         raise Invalid(
@@ -58,8 +72,8 @@ def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None,
     return TorchTrial(seed, [first, *others], highest_loss)
 
 
-async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> tuple[Micro, float]:
-    """Score the project's files in the sandbox, on the trial's seed. Return the score and the seconds per round.
+async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> tuple[Sequence[Micro], float]:
+    """Score the project's files in the sandbox, on the trial's seed. Return the rounds' scores and mean seconds.
 
     Raises Invalid if that fails, or if the score differs from the one in torch.
     """
@@ -72,18 +86,29 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> tuple[Mi
     except (Invalid, Retry) as error:
         if isinstance(error, Retry) and error.reason not in UNFINISHED:
             raise
-        is_limit = error.reason in (*UNFINISHED, Reason.TOO_EXPENSIVE)
-        advice = "Use fewer samples or steps" if is_limit else "It has no files, network or other processes"
-        why = f"your evaluator runs in torch, but fails in the operators' sandbox ({error.message}). {advice}"
-        raise Invalid(error.reason, why, **error.details) from error
+        raise _explain_failure(error) from error
     _require_agreement(artefacts, trial, scores)
-    return mean_score(scores), (time.monotonic() - started) / MIN_ROUNDS
+    return scores, (time.monotonic() - started) / MIN_ROUNDS
+
+
+def _explain_failure(error: Invalid | Retry) -> Invalid:
+    advice = "It has no files, network or other processes"
+    if error.reason in (*UNFINISHED, Reason.TOO_EXPENSIVE):
+        advice = "Use fewer samples or steps"
+    elif error.reason is Reason.NOT_FINITE:
+        advice = "If it expects NaN or infinite outputs, set HANDLES_NON_FINITE = True in it, and pass a goal"
+    details = dict(error.details)
+    if "detail" in details:  # the format's declaration has moved the owner's code down by a line
+        details["detail"] = re.sub(r"^line ([1-9]\d*)", lambda line: f"line {int(line[1]) - 1}", str(details["detail"]))
+    why = f"your evaluator runs in torch, but fails in the operators' sandbox ({error.message}). {advice}"
+    return Invalid(error.reason, why, **details)
 
 
 def _require_agreement(artefacts: Artefacts, trial: TorchTrial, scores: Sequence[Micro]) -> None:
-    measure, score = artefacts.spec.measure, mean_score(scores)
+    measure = artefacts.spec.measure
+    score = measure.average(scores)
     gaps = np.array([measure.to_value(one) for one in scores]) - trial.means
-    rounding = abs(measure.factor) * (1 + ROUNDING * abs(score)) / ONE
+    rounding = abs(measure.factor) / ONE + ROUNDING * abs(measure.to_value(score) - measure.offset)
     # A chaotic simulation amplifies rounding errors, but in no particular direction. This allows four standard errors.
     if abs(gaps.mean()) > rounding + gaps.std():
         raise Invalid(

@@ -7,11 +7,11 @@ from dataclasses import asdict, dataclass
 from typing import Final
 
 from zarathustra.formats.score_scale import ScoreScale
-from zarathustra.formats.versions import DECLARATION
+from zarathustra.formats.versions import DECLARATION, GOAL_DECLARATION
 from zarathustra.sdk.continuous.own_code import OwnFile
 
-RESERVED: Final = re.compile(r"\b(SAMPLES|CALLS|LOSS_RANGE|DIFFERENCE_RANGE|LEVEL|TRAINING_LOSS)\b")
-FUTURE: Final = re.compile(r"(?m)^from __future__ import [\w, ]+")
+RESERVED: Final = re.compile(r"\b(SAMPLES|CALLS|LOSS_RANGE|DIFFERENCE_RANGE|LEVEL|TRAINING_LOSS|HANDLES_NON_FINITE)\b")
+FUTURE: Final = re.compile(r"(?m)^from __future__ import [\w, ]+(?:#.*)?\r?\n")
 WRAPPER: Final = '''
 
 
@@ -23,7 +23,7 @@ ZARATHUSTRA_SCORE = {scale}
 {adapter}
 
 def _scaled_losses(model, rng):
-    """Return each sample's distance from the best value, in the unit of on-chain scores."""
+    """Return each sample's distance from the best value, times the scale."""
     result = own_evaluate({model}, rng)
     values = _np.array(result[ZARATHUSTRA_SCORE["name"]] if isinstance(result, dict) else result, float, ndmin=1)
     values = values.reshape(len(values), -1).mean(axis=1){clip}
@@ -46,22 +46,29 @@ class Wrapper:
 
 
 def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
-    """Return the file to publish, without the declaration of its format. The owner's lines keep their numbers."""
+    """Return the file to publish. Its first line declares the format, so the owner's lines move down by one."""
     # The wrapper defines these names again, and the owner's code must keep its own values.
     own = re.sub(r"(?m)^def +evaluate\b", "def own_evaluate", RESERVED.sub(r"OWN_\1", evaluator.source))
-    losses = "_scaled_losses(model, rng)"
+    scale = {name: value for name, value in asdict(wrapper.scale).items() if value is not None}
     added = WRAPPER.format(
-        scale=json.dumps(asdict(wrapper.scale), ensure_ascii=False),
-        settings="\n".join(f"{name} = {json.dumps(value)}" for name, value in wrapper.settings.items()),
+        scale=json.dumps(scale, ensure_ascii=False),
+        settings="\n".join(
+            f"{name} = {json.dumps(value) if isinstance(value, str) else value}"
+            for name, value in wrapper.settings.items()
+        ),
         adapter=wrapper.adapter,
         model="_adapt(model)" if wrapper.adapter else "model",
         clip="" if wrapper.highest_loss is None else f".clip(max={wrapper.highest_loss!r})",
-        result=losses if "LOSS_RANGE" in wrapper.settings else f"-{losses}.mean()",
+        result=_write_result(wrapper),
     )
-    return (own.replace(DECLARATION, "").rstrip() + added).encode()
+    source = own.replace(DECLARATION, "").replace(GOAL_DECLARATION, "").rstrip() + added
+    declaration = DECLARATION if wrapper.scale.goal is None else GOAL_DECLARATION
+    # Imports from `__future__` must come first, and take their line with them.
+    return "".join([*FUTURE.findall(source), f"{declaration}\n", FUTURE.sub("", source)]).encode()
 
 
-def declare_format(evaluator: bytes) -> bytes:
-    """Put the declaration of `evaluator/3` first. Only imports from `__future__` must precede it."""
-    source = evaluator.decode()
-    return "\n".join([*FUTURE.findall(source), DECLARATION, FUTURE.sub("", source)]).encode()
+def _write_result(wrapper: Wrapper) -> str:
+    losses = "_scaled_losses(model, rng)"
+    if wrapper.scale.goal is not None:
+        return f"-_np.arcsinh({losses}.mean())"
+    return losses if "LOSS_RANGE" in wrapper.settings else f"-{losses}.mean()"

@@ -169,7 +169,7 @@ def test_module_for_one_sample_is_accepted_and_its_noisy_score_is_named(create):
     draft, _ = create(source, Centered(2, 2), best=0)
 
     assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5)
-    assert "known only to within" in draft.warnings[0]
+    assert "known only to within" in " ".join(draft.warnings)
 
 
 class LearnedStart(nn.Linear):

@@ -1,0 +1,64 @@
+"""The default prices and thresholds of a project with a goal. `benchmarks.market` measures their incentives."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from decimal import ROUND_UP, Context, Decimal
+from math import asinh, ceil
+from typing import Final
+
+from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.measures import ONE
+from zarathustra.sdk.evaluation.lucky_wins import estimate_luck
+from zarathustra.sdk.projects.prize_and_bond import compute_min_bond, derive_prize
+from zarathustra.sdk.projects.terms import MIN_GAIN_TOLERANCES
+
+BOND_FEES: Final = 5
+BUDGET_FEES: Final = 20
+MAX_FEES_IN_REWARD: Final = 500  # with a cheaper fee, swapping two models back and forth could pay
+MIN_FEES_IN_REWARD: Final = 100  # luck raises the fee no further, because honest misses cost it too
+LUCK_MARGIN: Final = 2  # the estimate of luck rests on few rounds
+MIN_GAIN: Final = 1e-3  # as a share of the way to the goal
+TEN_HALVINGS: Final = ONE * (asinh(1000) - asinh(1))
+WORSE_TOLERANCE: Final = Micro(round(0.02 * TEN_HALVINGS))  # a loss that is 14 % higher
+# NumPy's float32 functions differ between CPUs in the seventh digit, which matters more as the errors shrink.
+MIN_TOLERANCE: Final = 10
+MAX_TOLERANCE: Final = round(2e-5 * TEN_HALVINGS)
+
+
+@dataclass(frozen=True)
+class Prices:
+    """The terms of a continuous project that follow from its reward. `rate` is paid for each millionth of a gain."""
+
+    rate: Wei
+    fee: Wei
+    bond: Wei
+    budget: Wei
+    min_gain: Micro
+    worse_tolerance: Micro
+    tolerance: Micro
+
+
+def derive_prices(reward: Wei, cost: Wei, full_gain: int, baseline: Sequence[Micro], rounds: int) -> Prices:
+    """Return prices that pay the whole reward for `full_gain`, the way from the baseline to the goal.
+
+    `cost` is the fee that covers the operators' work, and `baseline` has the scores of some of the baseline's rounds.
+    """
+    rate = compute_rate(reward, full_gain)
+    luck = estimate_luck(baseline, rounds, lambda gain: min(reward, rate * gain))
+    deterrent = int(Context(prec=2, rounding=ROUND_UP).create_decimal(LUCK_MARGIN * max(luck)))
+    fee = Wei(max(cost, reward // MAX_FEES_IN_REWARD, min(deterrent, reward // MIN_FEES_IN_REWARD)))
+    min_gain = max(ceil(MIN_GAIN * full_gain), ceil(fee / rate), MIN_GAIN_TOLERANCES * MIN_TOLERANCE)
+    return Prices(
+        rate=rate,
+        fee=fee,
+        bond=Wei(min(BOND_FEES * fee, compute_min_bond(reward, fee))),
+        budget=Wei(max(BUDGET_FEES * fee, reward // 4)),
+        min_gain=Micro(min_gain),
+        worse_tolerance=WORSE_TOLERANCE,
+        tolerance=Micro(min(MAX_TOLERANCE, min_gain // MIN_GAIN_TOLERANCES)),  # the contract allows no more
+    )
+
+
+def compute_rate(reward: Wei, full_gain: int) -> Wei:
+    """Return the reward for each millionth of a gain. Raises Invalid(BAD_TERMS) if the token is too coarse for it."""
+    return derive_prize(reward, guaranteed=Decimal(0), full_gain=Decimal(1), baseline_loss=full_gain).rate

@@ -1,0 +1,96 @@
+"""The summary that an owner reads after `create_continuous`: how models are scored, and what they earn."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import Micro
+from zarathustra.formats.gain_texts import describe_next_step
+from zarathustra.formats.measures import Measure
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
+from zarathustra.sdk.continuous.terms import Offer
+from zarathustra.sdk.continuous.trial import TorchTrial
+from zarathustra.sdk.evaluation.lucky_wins import check_luck
+from zarathustra.sdk.projects.definition import Terms
+
+NOISY: Final = 0.1  # the baseline's uncertainty, as a share of the way that the reward pays for
+
+
+def describe_scoring(
+    spec: ProjectSpec, prepared: PreparedEvaluator, baseline: Micro, spare_cost: str
+) -> dict[str, str]:
+    """Describe the baseline, the goal and the limits. `spare_cost` is the price of the spare calls."""
+    measure, plan = spec.measure, prepared.plan
+    in_torch, as_operator = prepared.trial.means.mean(), measure.to_value(baseline)
+    calls = "once" if plan.effort.times == 1 else f"{plan.effort.times:,} times"
+    clip = _describe_clip(spec, prepared)
+    notes = {
+        "baseline": f"{measure.name} {in_torch:.6g} in torch, and {as_operator:.6g} as operators compute it",
+        "goal": _describe_goal(measure),
+        "limits": f"a test round may call the model {calls}, on up to {plan.effort.samples:,} samples; {clip}",
+    }
+    if plan.spare_calls:
+        needed = plan.effort.times - plan.spare_calls
+        notes["spare calls"] = (
+            f"your module needs {needed:,}; the others add {spare_cost} to the fee (CALLS sets the limit)"
+        )
+    data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
+    return {**notes, "training": f"contributors get {data}"}
+
+
+def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offer) -> dict[str, str]:
+    """Describe the rewards and the owner's deposit."""
+    show, measure = terms.currency.format, spec.measure
+    reward = show(terms.max_reward)
+    if measure.goal is None:
+        min_gain = measure.format_gain(terms.min_gain)
+        notes = {"reward": f"{reward} for a perfect model, and in proportion for any gain from {min_gain}"}
+    else:
+        first_step = describe_next_step(measure, baseline, terms, terms.currency)
+        notes = {
+            "reward": f"{reward} for the whole way to the goal; {first_step}",
+            "beyond it": f"gains past the goal are paid too, so you may spend the whole pool of {show(terms.pool)}",
+            "entry": f"{terms.rounds} test rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
+        }
+    return {
+        **notes,
+        "deposit": f"{show(terms.pool)} for rewards and {show(terms.budget)} for fees; you get back what is left",
+        "open for": offer.duration,
+        "licence": spec.metadata.licence,
+    }
+
+
+def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], terms: Terms) -> list[str]:
+    """Warn if the baseline's rounds vary so much that the price of a gain is uncertain, or that luck pays."""
+    mean, error = trial.means.mean(), 2 * trial.means.std() / len(trial.means) ** 0.5
+    end = 0 if measure.goal is None else measure.to_score(measure.goal)
+    spread = abs(measure.to_score(mean + error) - measure.to_score(mean - error)) / 2
+    warnings = []
+    if (share := spread / abs(end - measure.to_score(mean))) > NOISY:
+        warnings.append(
+            f"Your module's {measure.name} is known only to within {error:.2g}, so the reward for a gain may be "
+            f"off by {share:.0%}. Use more samples in each call of evaluate."
+        )
+    try:
+        return warnings if measure.goal is None else warnings + check_luck(scores, terms)
+    except Invalid as refusal:
+        return [*warnings, f"`check` may refuse this project, because {refusal.message}."]
+
+
+def _describe_goal(measure: Measure) -> str:
+    direction = "lower is better" if measure.factor < 0 else "higher is better"
+    perfect = f"a perfect model has {measure.offset:g}"
+    if measure.goal is None:
+        return f"{direction}, and {perfect}"
+    return f"{measure.format_goal()}; {direction}" + (f", and {perfect}" if measure.pays_for_ratios else "")
+
+
+def _describe_clip(spec: ProjectSpec, prepared: PreparedEvaluator) -> str:
+    if loss_range := spec.python_evaluator.loss_range:
+        return f"one sample counts as at most {loss_range / abs(prepared.plan.scale.scale):.4g} worse than perfect"
+    if prepared.trial.highest_loss < float("inf"):
+        return f"your LOSS_RANGE caps each value at {prepared.trial.highest_loss:g}"
+    if spec.measure.goal is None:
+        return "operators compare the rounds' means, so single samples are not capped"
+    return "no value is clipped"

@@ -1,0 +1,79 @@
+"""Estimates what a model that is no better than the champion earns by luck, in a project with a goal."""
+
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import RewardRule
+from zarathustra.core.reasons import Reason
+from zarathustra.core.statistics.worst_half import compute_proven_gain, get_batching, pool_scores
+from zarathustra.core.types import Micro
+from zarathustra.formats.measures import MAX_EXPONENT, ONE
+from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.sdk.projects.definition import Terms
+
+TRIES: Final = 20_000
+PRICED_WINS: Final = 50  # the exact rule is slow, so it prices only a sample of the wins
+REMEDIES: Final = "Use more samples in each round, cap the loss in your evaluator, or choose a harder goal"
+
+Pay = Callable[[int], int]  # the reward for a proven gain
+
+
+class Luck(NamedTuple):
+    """The mean reward of one submission whose true mean equals the champion's.
+
+    With `similar`, both models vary from round to round as the baseline does. With `steady`, one of them does not vary
+    at all. If the rounds are skewed, the other then often looks better or worse than it is.
+    """
+
+    similar: int
+    steady: int
+
+
+def check_luck(baseline: Sequence[Micro], terms: Terms) -> list[str]:
+    """Raise Invalid(BAD_TERMS) if resubmitting models like the baseline pays. Warn if it takes a steady model."""
+
+    def pay(gain: int) -> int:
+        if gain < terms.min_gain:
+            return 0
+        is_fixed = terms.reward_rule is RewardRule.FIXED
+        return terms.max_reward if is_fixed else min(terms.max_reward, terms.reward_rate * gain)
+
+    luck = estimate_luck(baseline, terms.rounds, pay)
+    if luck.similar > terms.fee:
+        raise Invalid(
+            Reason.BAD_TERMS,
+            f"luck would pay: a model that is no better than the baseline earns {luck.similar / terms.fee:.1f} fees "
+            f"per try on average. {REMEDIES}. Or raise the fee and the bond in terms.toml",
+        )
+    if luck.steady > terms.fee:
+        return [
+            "A few extreme rounds dominate the baseline's mean, and a test often misses them. A model with the "
+            f"champion's mean could then earn {luck.steady / terms.fee:.1f} fees per try by luck. {REMEDIES}."
+        ]
+    return []
+
+
+def estimate_luck(baseline: Sequence[Micro], rounds: int, pay: Pay) -> Luck:
+    """Bootstrap tests of `rounds` rounds from the scores of the baseline's rounds."""
+    first, second = np.random.default_rng(0).choice(baseline, (2, TRIES, rounds))
+    steady = np.full_like(first, pool_scores(baseline))
+    return Luck(
+        _estimate_pay(first, second, pay), max(_estimate_pay(first, steady, pay), _estimate_pay(steady, first, pay))
+    )
+
+
+def find_leads(champion: Array, challenger: Array) -> Array:
+    """Return the indices of the tests, given as rows of round scores, in which the challenger leads on every half."""
+    batches, size, deciding = get_batching(champion.shape[1])
+    old, new = (np.sinh((scores / ONE).clip(-MAX_EXPONENT, MAX_EXPONENT)) for scores in (champion, challenger))
+    leads = (new - old).reshape(-1, batches, size).sum(axis=2)
+    return np.flatnonzero(np.sort(leads, axis=1)[:, :deciding].sum(axis=1) > 0)
+
+
+def _estimate_pay(champion: Array, challenger: Array, pay: Pay) -> int:
+    wins = find_leads(champion, challenger)
+    rewards = [pay(compute_proven_gain(champion[win].tolist(), challenger[win].tolist())) for win in wins[:PRICED_WINS]]
+    return sum(rewards) * len(wins) // (len(rewards) * len(champion)) if rewards else 0

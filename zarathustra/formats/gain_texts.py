@@ -38,6 +38,11 @@ def describe_next_step(measure: Measure, score: int, terms: RewardTerms, token: 
     return f"{measure.format_change(score, step.score)} earns up to {token.format(step.reward)}"
 
 
+def write_goal_invitation(measure: Measure, score: int, terms: RewardTerms, token: Token = ETH) -> str:
+    """Return the offer of a project with a goal, for its page and its brief."""
+    return f"Beat the champion: {describe_next_step(measure, score, terms, token)}."
+
+
 def find_next_step(measure: Measure, score: int, terms: RewardTerms) -> Step:
     """Return the next halving of the distance to the best value, or a fixed step if no best value lies ahead.
 
@@ -95,7 +100,7 @@ def explain_miss(measure: Measure, *, champion: int, challenger: int, bound: int
         proven = f" of {measure.format_gain(bound, champion)}" if measure.kind else ""
         return f"The model is better{change}, but its proven gain{proven} is below the project's minimum."
     if measure.goal is None:
-        return f"The model is better on average{change}, but the test could not tell that gain from luck."
+        return f"The model is better on average{change}, but the test did not prove that gain."
     return (
         f"The model is better on average{change}, but not on the test batches where it compares worst, which decide. "
         "Either the gain is smaller than the test's noise, or it comes from a few batches, as when a rare failure is "

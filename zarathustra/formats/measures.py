@@ -158,12 +158,12 @@ class Measure:
     def format_gain(self, gain: int, start: int | None = None) -> str:
         """Format a difference of scores in the metric's unit. An improvement is positive, also for a loss.
 
-        In a project with a goal, pass the champion's score as `start`. Without it, the result is approximate, and a
-        percentage of the distance to the best value if the project pays for ratios.
+        In a project with a goal, pass the champion's score as `start`. Without it, the result is the least that
+        such an improvement can mean: a percentage of the distance to the best value if the project pays for ratios.
         """
         if start is None and self.pays_for_ratios:
-            return f"about {-100 * expm1(min(-gain / ONE, MAX_EXPONENT)):z.3g}%"
-        return format_number(self.to_gain(gain, start or 0))
+            return f"{-100 * expm1(min(-gain / ONE, MAX_EXPONENT)):z.3g}%"
+        return format_number(self.to_gain(gain, -gain // 2 if start is None else start))
 
 
 @dataclass(frozen=True)

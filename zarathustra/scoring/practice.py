@@ -24,6 +24,7 @@ from zarathustra.scoring.owner_code.local import LocalEvaluator
 OUTPUT_NOISE: Final = 0.3  # relative to the outputs' size; enough to change decisions under a loss of 0 or 1
 WEIGHT_NOISE: Final = 0.05
 MEASURED_ROUNDS: Final = 4
+OUTLIER: Final = 1000  # times the median output
 
 
 class Call(NamedTuple):
@@ -32,6 +33,12 @@ class Call(NamedTuple):
     inputs: list[Tensor]
     outputs: list[Tensor]
     directions: list[Tensor]
+
+    @property
+    def usable_rows(self) -> Tensor:
+        """A mask without the rows of diverged episodes, one of which would make the whole gradient NaN."""
+        checks = [*(one.isfinite() for one in self.inputs), *(~one.isnan() for one in self.outputs)]
+        return torch.stack([one.reshape(len(one), -1).all(1) for one in checks]).all(0)
 
 
 class OwnerJudge:
@@ -80,15 +87,20 @@ class OwnerJudge:
         sizes = self._sizes or []
         (higher, first), (lower, second) = (self._run(key, noise=sign * OUTPUT_NOISE) for sign in (1, -1))
         calls = [*first, *second]
-        if any(len(call.outputs[0]) != len(higher) for call in calls):
+        if len(lower) != len(higher) or any(len(call.outputs[0]) != len(higher) for call in calls):
             self._sizes = []
             return self._perturb_weights(key)
         slopes = torch.tensor(higher - lower).float().repeat(len(calls)) / (4 * OUTPUT_NOISE * len(higher))
-        outputs = self._call(*map(torch.cat, zip(*(call.inputs for call in calls), strict=True)))
+        inputs = map(torch.cat, zip(*(call.inputs for call in calls), strict=True))
         directions = map(torch.cat, zip(*(call.directions for call in calls), strict=True))
+        usable = torch.cat([call.usable_rows for call in calls])
+        if not usable.any():
+            return self._perturb_weights(key)
+        outputs, slopes = self._call(*(one[usable] for one in inputs)), slopes[usable]
         surrogate = torch.zeros(())
         for output, direction, size in zip(outputs, directions, sizes, strict=True):
-            surrogate = surrogate + slopes @ (output * direction / size).reshape(len(slopes), -1).sum(1)
+            along = torch.where(output.isfinite(), output, 0) * direction[usable] / size  # masks have no gradient
+            surrogate = surrogate + slopes @ along.reshape(len(slopes), -1).sum(1)
         self._sizes = self._measure_outputs(higher, first) or sizes
         return float(higher.mean() + lower.mean()) / 2, surrogate
 
@@ -133,5 +145,12 @@ class OwnerJudge:
         has_row_losses = np.ptp(losses) > 0 and all(len(call.outputs[0]) == len(losses) for call in calls)
         if not has_row_losses or not all(one.is_floating_point() for one in outputs):
             return []
-        sizes = [one.square().mean(0).sqrt() for one in outputs]
+        sizes = list(map(_compute_typical_size, outputs))
         return [torch.where(size > 0, size, 0.1) for size in sizes]
+
+
+def _compute_typical_size(output: Tensor) -> Tensor:
+    """Return each element's root mean square over the rows, without masks and the outliers of diverging episodes."""
+    sizes = torch.where(output.isfinite(), output.abs(), torch.nan)
+    median = torch.where(sizes > 0, sizes, torch.nan).nanmedian(0).values
+    return torch.where(sizes <= OUTLIER * median, sizes, torch.nan).square().nanmean(0).sqrt()

@@ -12,6 +12,7 @@ from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_blocks, format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats import entry_traits
+from zarathustra.formats.gain_texts import describe_deciding_batches, describe_pay
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
@@ -92,6 +93,12 @@ This generates a new key. To use your own keystore, pass `--key-file key.json` a
 RULES: Final = """\
 Your model and the champion are scored on the same samples, which are chosen after you reveal your model, so
 scores vary a little between evaluations. You commit to the model first, so nobody can copy it and get ahead of you."""
+
+GOAL_RULES: Final = """
+
+A model's proven gain is its gain on {batches}.
+Repairing a failure that shows in only a few batches therefore earns nothing.
+{pay}"""
 
 FIXED_FOLDER: Final = """\
 The folder has the architecture, the evaluator and the champion's weights. The script starts from the champion,
@@ -279,6 +286,8 @@ class Brief:
     closes_at: datetime | None = None  # the expected time of the block `open_until`
     host_grades: bool = False  # whether the host of a class can read the entries
     deadline_margin: int = 0  # the seconds before the deadline in which relayers take no entries
+    rounds: int = 0
+    is_fixed_reward: bool = False
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -357,6 +366,9 @@ def _list_facts(brief: Brief) -> dict[str, str]:
     licence = re.sub("[`|]", "", brief.licence).strip()  # the owner's text must not end its code span or its cell
     if not brief.is_competition:
         gain = f"{brief.min_gain}, as a lower confidence bound"
+        if measure and measure.goal is not None:
+            facts["goal"] = measure.format_goal()
+            gain = f"{brief.min_gain} from this champion, as a proven gain"
         until = f"{brief.open_until:,}" + (f" (about {brief.closes_at:%Y-%m-%d})" if brief.closes_at else "")
         terms = {"minimum improvement": gain, "bond": brief.bond, "open until block": until}
         facts |= {"champion": brief.champion_score, **terms}
@@ -368,7 +380,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
 
 
 def _describe_metric(measure: Measure) -> str:
-    if measure.best is None:
+    if measure.best is None and measure.goal is None:
         return measure.words
     return f"{measure.name}, {'lower' if measure.factor < 0 else 'higher'} is better"
 
@@ -410,7 +422,11 @@ def _write_submission(brief: Brief) -> dict[str, str]:
     )
     funds = ADMISSION if brief.is_private else "Send it {bond} for the bond, and a little ETH for gas."
     account = ACCOUNT.format(source=brief.network_source, funds=funds.format(bond=brief.bond))
-    return {"rules": RULES, "account": account, "steps": steps}
+    rules = RULES
+    if brief.measure and brief.measure.goal is not None:
+        pay = "Every win earns the same." if brief.is_fixed_reward else describe_pay(brief.measure)
+        rules += GOAL_RULES.format(batches=describe_deciding_batches(brief.rounds), pay=pay)
+    return {"rules": rules, "account": account, "steps": steps}
 
 
 def _write_competition(brief: Brief) -> dict[str, str]:
@@ -475,7 +491,7 @@ def write_invitation(
 ) -> str:
     """Return a project's one-sentence offer, such as "Beat R² 0.9907 by 0.001000 and get 2 ETH."."""
     score = measure.format_score(champion_score) if measure else format_micro_score(champion_score)
-    gain = measure.format_gain(min_gain) if measure else format_micro_gain(min_gain)
+    gain = measure.format_gain(min_gain, champion_score) if measure else format_micro_gain(min_gain)
     return f"Beat {score} by {gain} and get {'' if is_fixed else 'up to '}{reward}."
 
 

@@ -13,6 +13,7 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.files.user_files import write_file
+from zarathustra.formats.gain_texts import describe_deciding_batches, format_proven_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
@@ -45,7 +46,13 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
         trial = read(network, lambda reader: try_and_place(reader, ProjectId(project_id), content))
     if save is not None:
         write_file(save, content)
-    document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial), **steps.document}
+    document = {
+        "project_id": project_id,
+        "is_promoted": trial.is_promoted,
+        "miss": trial.miss,
+        **vars(trial),
+        **steps.document,
+    }
     scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
     if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
@@ -74,24 +81,34 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
     if trial.outcome not in SCORED:
         return {**rows, "reason": f"{trial.reason.code}: {trial.reason.long}"} if trial.reason else rows
     is_public, measure = trial.scored_on is ScoredOn.PUBLIC_ROWS, trial.measure or UNKNOWN_MEASURE
-    low, high = map(measure.format_gain, (trial.gain_lower_bound, trial.gain_upper_bound))
     return {
         **rows,
         "scored on": "the project's public rows, which you may have trained on" if is_public else "generated samples",
         "champion": measure.format_score(trial.champion_score),
         "challenger": measure.format_score(trial.challenger_score),
-        "gain between": f"{low} and {high}",
-        "gain needed": f"{measure.format_gain(trial.min_gain)}, in {trial.rounds} rounds with a new seed",
+        **_describe_gain(trial, measure),
+        **({"why": trial.miss} if trial.miss else {}),
         "chance": f"about {trial.promotion_chance:.0%} to be promoted, estimated from {trial.drawings} seeds",
         **_describe_reward(trial, token),
         **({"warning": " ".join(trial.warnings)} if trial.warnings else {}),
     }
 
 
+def _describe_gain(trial: Trial, measure: Measure) -> dict[str, str]:
+    needed = f"{measure.format_gain(trial.min_gain, trial.champion_score)}, in {trial.rounds} rounds with a new seed"
+    if measure.goal is None:
+        low, high = map(measure.format_gain, (trial.gain_lower_bound, trial.gain_upper_bound))
+        return {"gain between": f"{low} and {high}", "gain needed": needed}
+    proven = format_proven_gain(measure, trial.gain_lower_bound, trial.champion_score)
+    return {"proven gain": f"{proven}, judged by {describe_deciding_batches(trial.rounds)}", "gain needed": needed}
+
+
 def _describe_reward(trial: Trial, token: Token) -> dict[str, str]:
     if not trial.best_reward:
         return {}
     own = token.format(trial.reward) if trial.reward else "none"
+    if trial.next_step:
+        return {"reward": f"{own} with these scores; {trial.next_step}"}
     return {"reward": f"{own} with these scores; a perfect model earns up to {token.format(trial.best_reward)} now"}
 
 

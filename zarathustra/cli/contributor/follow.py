@@ -38,6 +38,7 @@ from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project, SubmissionStatus
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.gain_texts import describe_next_step, format_proven_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
 from zarathustra.sdk.competitions.entrant.registration import describe_entry_cost
@@ -81,13 +82,15 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     terms = {"max_reward": params.max_reward, "fee": params.fee, "min_gain": params.min_gain, "ahead": ahead}
     offer = {"reward": found.offer.reward, "obstacle": found.offer.obstacle}
     won = f"up to {token.format(found.offer.reward)}; the project can pay up to {found.offer.winners} more winners"
+    if measure.goal is not None:
+        won = describe_next_step(measure, project.champion_score, params, token)
     kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
     rows = {
         "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
         "after a miss": f"{kept}; a worse or invalid model loses the bond",
         "gas": f"at most {format_cost(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
-        "gain needed": format_signed_gain(measure, params.min_gain),
+        "gain needed": format_signed_gain(measure, params.min_gain, project.champion_score),
         "queue": f"{ahead} ahead",
         "your balance": format_ether(found.balance),
     }
@@ -190,8 +193,9 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
     if final.outcome in SCORED:
         steps.add("champion", measure.format_score(final.champion_score), champion_score=final.champion_score)
         steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
-        label = "gain" if measure.is_plain_gain else "gain at least"
-        steps.add(label, format_signed_gain(measure, final.gain_lower_bound), gain_lower_bound=final.gain_lower_bound)
+        label = "gain" if measure.is_plain_gain else "gain at least" if measure.goal is None else "proven gain"
+        gain = format_signed_gain(measure, final.gain_lower_bound, final.champion_score)
+        steps.add(label, gain, gain_lower_bound=final.gain_lower_bound)
     if progress.reward:
         steps.add("reward", wrap(str(progress.reward), indent=16), reward=progress.reward)
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
@@ -232,5 +236,5 @@ def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, 
     return format_time(step.since_ms)[YEAR:], took, actor, transaction, step.text
 
 
-def format_signed_gain(measure: Measure, gain: int) -> str:
-    return ("+" if gain > 0 else "") + measure.format_gain(gain)
+def format_signed_gain(measure: Measure, gain: int, champion_score: int = 0) -> str:
+    return ("+" if gain > 0 else "") + format_proven_gain(measure, gain, champion_score)

@@ -146,6 +146,6 @@ def _describe_entry(entry: Entry, measures: Mapping[ProjectId, Measure]) -> tupl
         measure = measures[entry.project_id]
         score, gain = (
             measure.format_score(submission.challenger_score),
-            format_signed_gain(measure, submission.gain_lower_bound),
+            format_signed_gain(measure, submission.gain_lower_bound, submission.champion_score),
         )
     return entry.project_id, entry.index, submission.status.name, outcome, score, gain

@@ -253,15 +253,30 @@ async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure
         **({"test data": "public rows: contributors can download them, and may overfit"} if is_public else {}),
         "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
         "reward": f"none now: {offer.obstacle}" if offer.obstacle else reward,
-        "gain needed": measure.format_gain(params.min_gain),
+        **_describe_goal(found, measure, can_pay=not offer.obstacle),
+        "gain needed": measure.format_gain(params.min_gain, _get_champion_score(project)),
         "rounds": str(params.rounds),
     }
 
 
+def _describe_goal(found: Listing, measure: "Measure", *, can_pay: bool) -> dict[str, str]:
+    from zarathustra.formats.gain_texts import describe_next_step  # loads numpy
+
+    if measure.goal is None:
+        return {}
+    step = describe_next_step(measure, found.project.champion_score, found.project.params, found.token)
+    return {**({"next step": step} if can_pay else {}), "goal": measure.format_goal()}
+
+
 def _format_champion(project: Project, measure: "Measure") -> str:
-    """Format the champion's score. Without a verdict on the baseline it is 0, which would look like a perfect loss."""
+    score = _get_champion_score(project)
+    return "no score" if score is None else measure.format_score(score)
+
+
+def _get_champion_score(project: Project) -> int | None:
+    """Return the champion's score. Without a verdict on the baseline it is 0, which would look like a perfect loss."""
     is_scored = project.status not in (ProjectStatus.BASELINE, ProjectStatus.CANCELLED)
-    return measure.format_score(project.champion_score) if is_scored else "no score"
+    return project.champion_score if is_scored else None
 
 
 async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
@@ -295,11 +310,13 @@ async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:
 
 
 def _describe_submission(entry: Entry, measure: "Measure") -> tuple[object, ...]:
+    from zarathustra.formats.gain_texts import format_proven_gain  # loads numpy
+
     submission = entry.submission
     outcome = submission.outcome.name if submission.status is SubmissionStatus.FINAL else NO_VALUE
     if entry.index == BASELINE_INDEX:
         outcome = "baseline"
     scores = map(measure.format_value, (submission.champion_score, submission.challenger_score))
-    gain = measure.format_gain(submission.gain_lower_bound)
+    gain = format_proven_gain(measure, submission.gain_lower_bound, submission.champion_score)
     texts = (*scores, gain) if submission.outcome in SCORED else (NO_VALUE,) * 3
     return entry.index, submission.status.name, outcome, *texts

@@ -9,6 +9,10 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
 _OVERTAKEN: Final = "Since contracts 0.3.0, only one fee is lost if the champion changed after the commit."
+_AFTER_MISS: Final = (
+    "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
+    "before you submit it."
+)
 MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         Outcome.NONE: "The submission is not final.",
@@ -16,10 +20,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "The entry is the new champion. Its contributor gets the bond back and the reward, which may first be "
             "withheld for a dispute period."
         ),
-        Outcome.NOT_IMPROVED: (
-            "The entry did not provably improve on the champion by the minimum gain. The bond comes back minus "
-            "the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` before you submit it."
-        ),
+        Outcome.NOT_IMPROVED: f"The entry did not provably improve on the champion by the minimum gain. {_AFTER_MISS}",
         Outcome.WORSE: (
             f"The entry is clearly worse than the champion, and the bond is lost. {_OVERTAKEN} Try an entry with "
             "`zarathustra submission dry-run` before you submit it."
@@ -99,13 +100,20 @@ _CHECK_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
 
 
 def explain_outcome(
-    outcome: Outcome, reason: Reason | None = None, *, is_claim: bool = False, kind: TaskKind = TaskKind.OTHER
+    outcome: Outcome,
+    reason: Reason | None = None,
+    *,
+    is_claim: bool = False,
+    kind: TaskKind = TaskKind.OTHER,
+    miss: str = "",
 ) -> str:
     """Explain a submission's outcome and what to do next.
 
     `reason` is the reason in the evaluation report, if any. Set `is_claim` for a submission in a competition, and
-    `kind` if operators check that competition's test set.
+    `kind` if operators check that competition's test set. `miss` says why a model got NOT_IMPROVED, if that is known.
     """
+    if miss:
+        return f"{miss} {_AFTER_MISS}"
     if kind is TaskKind.CHECK:
         meaning = f"{_CHECK} {_CHECK_MEANINGS.get(outcome, _UNUSABLE)}"
     elif kind is TaskKind.CLAIM:

@@ -10,12 +10,11 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES
-from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.formats.python_evaluator import MAX_CALLS, parse_project_evaluator
 from zarathustra.scoring.metrics import MICRO, NANO, Round
 from zarathustra.scoring.owner_code import program
@@ -24,12 +23,17 @@ from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import SOLVER_MODULE, ZYGOTE_MODULE, OwnerCode
 
-# The wrapper of `create_continuous` may report only a round's mean, but training needs each sample's loss. Those can be
-# negative, so they are mapped from ±1000 to the range that a result can hold.
+# The wrapper of `create_continuous` may report only a round's mean, but training needs each sample's loss. A call
+# without arguments announces them. Their bits travel as integers, because the floats of a call are rounded.
 SAMPLE_LOSSES: Final = b"""
-def evaluate(model, rng):
+
+def evaluate(model, rng, *data, _evaluate=evaluate):
+    if not {"ZARATHUSTRA_SCORE", "_scaled_losses"} <= evaluate.__globals__.keys():
+        return _evaluate(model, rng, *data)
     losses = _scaled_losses(model, rng)
-    return (losses if len(losses) == SAMPLES else _np.full(SAMPLES, losses.mean())) / 2 + 500
+    model()
+    model(losses.astype("float64").view("int64"))
+    return 0
 """
 # Training data leave the sandbox as the arguments of model calls, which turn booleans into integers.
 SEND_DATA: Final = b"""
@@ -61,6 +65,7 @@ class LocalEvaluator:
         declared = parse_project_evaluator(architecture, source)
         self._architecture = architecture
         self._is_trusted = is_trusted
+        self._refuses_non_finite = declared.has_goal and not declared.handles_non_finite
         self._job = RoundJob(
             key=b"",
             samples=declared.samples,
@@ -69,6 +74,7 @@ class LocalEvaluator:
             data=data if declared.has_data else b"",
             calls=max(declared.calls, MAX_CALLS),
             is_extended=declared.is_extended,
+            has_goal=declared.has_goal,
         )
         self._code = OwnerCode(module=SOLVER_MODULE if declared.has_solvers else ZYGOTE_MODULE)
         self._loop = asyncio.new_event_loop()
@@ -77,19 +83,34 @@ class LocalEvaluator:
         weakref.finalize(self, self._loop.call_soon_threadsafe, self._loop.stop)
 
     def compute_losses(self, key: bytes, model: Model) -> Array:
-        """Run the round with this key, and return each sample's loss, or the negated score of the round."""
+        """Run the round with this key, and return each sample's loss, or else the round's mean loss.
+
+        Losses are clipped only at the evaluator's own LOSS_RANGE. They are linear in the owner's metric.
+        """
+        messages: list[tuple[Array, ...]] = []  # the announcement, and the losses
 
         def call(*arrays: Array) -> Sequence[Array]:
+            if messages or not arrays:
+                messages[1:] = [arrays]
+                return [np.zeros(1)]
             pairs = zip(arrays, self._architecture.inputs, strict=True)
-            return model(*(one.astype(np.int64 if item.is_integer else np.float32) for one, item in pairs))
+            with np.errstate(over="ignore"):  # the states of a diverged episode
+                inputs = [one.astype(np.int64 if item.is_integer else np.float32) for one, item in pairs]
+            outputs = model(*inputs)
+            if self._refuses_non_finite and not all(np.isfinite(one).all() for one in outputs):
+                raise Invalid(Reason.NOT_FINITE, "the model's outputs are not finite, so operators would reject it")
+            return outputs
 
         job = self._job
-        if is_mapped := job.loss_range is None and b"\ndef _scaled_losses(" in job.source:
-            job = replace(job, source=job.source + SAMPLE_LOSSES, loss_range=MAX_LOSS)
+        if job.loss_range is None:
+            job = replace(job, source=job.source + SAMPLE_LOSSES)
         scored = self._run(job, key, call)
-        if scored.losses is None:
-            return np.array([-scored.score / MICRO])
-        return 2 * scored.losses / NANO - MAX_LOSS if is_mapped else scored.losses / NANO
+        if messages:
+            return _parse_losses(messages[-1])
+        if scored.losses is not None:
+            return scored.losses / NANO
+        negated = np.array([-scored.score / MICRO])
+        return np.sinh(negated) if job.has_goal else negated
 
     def generate(self, rows: int) -> list[Array]:
         """Return the arrays of the owner's `generate`, for at most as many rows as one round is known to manage."""
@@ -124,6 +145,15 @@ class LocalEvaluator:
             running.cancel()  # after Ctrl-C
         Consent.SANDBOXED.record(self._job.source)
         return scored
+
+
+def _parse_losses(arrays: Sequence[Array]) -> Array:
+    """Decode the losses that SAMPLE_LOSSES sends. Raises Invalid(BAD_SCORE), as operators would."""
+    has_bits = len(arrays) == 1 and arrays[0].dtype == np.int64
+    losses = arrays[0].flatten().view(np.float64) if has_bits else np.empty(0)
+    if not losses.size or not np.isfinite(losses).all():
+        raise Invalid(Reason.BAD_SCORE, "evaluate must return finite numbers")
+    return losses
 
 
 def _serve(loop: asyncio.AbstractEventLoop, code: OwnerCode) -> None:

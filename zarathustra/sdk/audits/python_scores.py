@@ -9,6 +9,7 @@ from zarathustra.formats.architecture import ARCHITECTURE_4
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.provenance import describe_platform
 from zarathustra.wire.evaluator import EvaluateRequest
 
@@ -29,7 +30,7 @@ def build_earlier_request(request: EvaluateRequest) -> EvaluateRequest | None:
 
     They derived the generators of `rng.spawn` from the seed 0, whatever the task.
     """
-    if ARCHITECTURE_4 in list_opt_ins(request.architecture, request.evaluator):
+    if ARCHITECTURE_4 in list_opt_ins(request.architecture, request.evaluator) or has_goal(request.evaluator):
         return None
     return replace(request, evaluator=request.evaluator + _FIXED_SPAWN)
 

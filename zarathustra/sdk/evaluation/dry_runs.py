@@ -18,12 +18,13 @@ from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
+from zarathustra.formats.gain_texts import describe_next_step, explain_miss
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.model_file import Usage, measure_usage
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_parameters_limit
 from zarathustra.formats.report import compute_scores
-from zarathustra.formats.versions import find_level
+from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
@@ -75,7 +76,8 @@ class Trial:
         reason: Why the model has no score, if it has none.
         challenger_score: Your model's score. The gain is this minus `champion_score`.
         gain_lower_bound: The lower confidence bound of the gain. The model wins if it is at least `min_gain`.
-        gain_upper_bound: The upper confidence bound of the gain.
+            With a goal, it is the gain on the worse half of the test, and 0 or less means only that none is proven.
+        gain_upper_bound: The upper confidence bound of the gain. With a goal, it only decides whether the bond is lost.
         promotion_chance: The estimated probability that the model becomes the champion, over all random seeds.
         drawings: The number of seeds that this estimate is based on.
         measure: The metric, which converts the scores to its own unit.
@@ -84,6 +86,7 @@ class Trial:
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
         warnings: Sentences on clipped losses, and on why the project cannot pay now.
+        next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
     """
 
     outcome: Outcome
@@ -104,6 +107,7 @@ class Trial:
     late_place: LatePlace | None = None
     best_reward: Wei | None = None
     warnings: tuple[str, ...] = ()
+    next_step: str = ""
 
     def __repr__(self) -> str:
         if self.outcome in FAILURES.values():
@@ -114,11 +118,25 @@ class Trial:
             rows["scored on"] = self.scored_on.value
             rows["your entry"] = measure.format_score(self.challenger_score)
             rows["baseline" if measure.test_rows else "champion"] = measure.format_score(self.champion_score)
+        if self.miss:
+            rows["why"] = self.miss
         if self.late_place:
             rows["ranking"] = str(self.late_place)
         if self.drawings:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
         return format_rows(rows | ({"warning": " ".join(self.warnings)} if self.warnings else {}))
+
+    @property
+    def miss(self) -> str:
+        """Why the model would get NOT_IMPROVED in a continuous project; otherwise empty."""
+        if self.outcome is not Outcome.NOT_IMPROVED or self.scored_on is ScoredOn.TEST_SET:
+            return ""
+        return explain_miss(
+            self.measure or UNKNOWN_MEASURE,
+            champion=self.champion_score,
+            challenger=self.challenger_score,
+            bound=self.gain_lower_bound,
+        )
 
     @property
     def is_promoted(self) -> bool:
@@ -146,6 +164,10 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
         record.save_dry_run(compute_cid(parameters), trial.outcome)
         if trial.outcome in SCORED:
             trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
+        if trial.best_reward and has_goal(artefacts.evaluator):
+            token = await reader.tokens.fetch(trial.token)
+            step = describe_next_step(artefacts.spec.measure, trial.champion_score, project.params, token)
+            trial = replace(trial, next_step=step)
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
         return trial
     usage = measure_usage(architecture, parameters) if isinstance(architecture, OpenArchitecture) else None
@@ -165,7 +187,9 @@ async def _try_against_champion(project: Project, artefacts: Artefacts, request:
     if artefacts.spec.has_python_evaluator:
         Consent.SANDBOXED.record(request.evaluator)
     level = find_level(request.evaluator) if pairs else None
-    trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
+    trial = build_trial(
+        compute_scores(result), result.reason, project, pairs, level=level, is_worst_half=has_goal(request.evaluator)
+    )
     return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)
 
 
@@ -290,10 +314,11 @@ def build_trial(
     pairs: Pairs = (),
     *,
     level: Decimal | None = None,
+    is_worst_half: bool = False,
 ) -> Trial:
     """Build a dry run's result: the outcome that the scores would get, and the estimated chance of promotion."""
     params = project.params
-    rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level)
+    rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level, is_worst_half)
     return Trial(
         outcome=judge(scores, min_gain=params.min_gain, worse_tolerance=params.worse_tolerance),
         reason=reason,

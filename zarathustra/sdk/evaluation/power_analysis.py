@@ -8,10 +8,11 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.promotion import MAX_LOSSES, ModelRun
+from zarathustra.core.statistics.worst_half import ROUND_COUNTS
 from zarathustra.core.types import Micro
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator  # noqa: TID251
-from zarathustra.formats.measures import describe_evaluator
+from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.work import MAX_ROUNDS
@@ -58,12 +59,17 @@ def advise(
     """
     samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
     other = champion if neighbour is None else Pool.of([neighbour])
-    if other.losses is None and find_score_scale(evaluator) and other.scores.mean() < champion.scores.mean() < 0:
+    with_goal = describe_evaluator(evaluator) if rule.is_worst_half else None
+    is_scaled_mean = not with_goal and other.losses is None and find_score_scale(evaluator)
+    if is_scaled_mean and other.scores.mean() < champion.scores.mean() < 0:
         # A trained model's neighbour can be far worse, and its scores then vary far more than a real challenger's.
         shrunk = other.scores * champion.scores.mean() / other.scores.mean()
         other = replace(other, scores=shrunk.astype(other.scores.dtype))
 
     def detects_gain(gain: Micro, rule: Rule) -> bool:
+        if with_goal:
+            challenger = simulate_challenger(with_goal, champion, other, gain)
+            return challenger is not None and estimate_promotion_probability(champion, challenger, rule) >= USUAL
         score = float(champion.scores.mean()) + gain
         return (champion.losses is None or score < best) and (
             estimate_promotion_probability(champion, other.lift(score, best), rule) >= USUAL
@@ -82,6 +88,28 @@ def advise(
     )
 
 
+def simulate_challenger(measure: Measure, champion: Pool, other: Pool, gain: Micro) -> Pool | None:
+    """Simulate a model that beats the champion of a project with a goal by `gain`, and whose rounds vary as `other`'s.
+
+    Returns None if it would be better than perfect.
+    """
+    score = measure.average(champion.scores.tolist()) + gain
+    if measure.best is not None and score >= measure.best:
+        return None
+    ours, theirs = (
+        np.array([measure.to_value(one) for one in pool.scores.tolist()]) - measure.offset for pool in (champion, other)
+    )
+    wanted = measure.to_value(score) - measure.offset
+    never_beats_best = measure.pays_for_ratios and max(champion.scores.max(), other.scores.max()) <= 0
+    if never_beats_best and theirs.any():
+        distances = theirs / theirs.mean() * wanted
+    else:
+        # A trained model's neighbour can be far worse, and its rounds then vary far more than a real challenger's.
+        shrinkage = np.ptp(ours) / np.ptp(theirs) if np.ptp(theirs) > np.ptp(ours) else 1.0
+        distances = wanted + shrinkage * (theirs - theirs.mean())
+    return replace(other, scores=np.array([measure.to_score(value) for value in distances + measure.offset], np.int64))
+
+
 def _fit_min_gain(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, found: Micro) -> Micro:
     half = Micro(max(rule.min_gain, found // 2))
     return half if detects_gain(Micro(2 * half), replace(rule, min_gain=half)) else found
@@ -94,6 +122,8 @@ def _find_rounds(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, sample
     """
     for times in MORE:
         rounds = rule.rounds * times
+        if rule.is_worst_half and rounds not in ROUND_COUNTS:
+            continue
         if rounds * samples <= MAX_LOSSES and detects_gain(Micro(2 * rule.min_gain), replace(rule, rounds=rounds)):
             return rounds
     return None

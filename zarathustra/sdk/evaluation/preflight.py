@@ -82,6 +82,7 @@ class Preflight:
     paid_for_nothing: tuple[str, ...]
     advice: Advice
     warnings: tuple[str, ...] = ()
+    baseline_score: Micro | None = None  # over all seeds
 
 
 @dataclass(frozen=True)
@@ -144,16 +145,17 @@ async def run_evaluator_preflight(
 
     seconds = max(seconds, estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
-    rule = Rule(terms.rounds, terms.min_gain, terms.alpha_ppm, level=find_level(artefacts.evaluator))
+    measure, level = artefacts.spec.measure, find_level(artefacts.evaluator)
+    rule = Rule(terms.rounds, terms.min_gain, terms.alpha_ppm, level=level, is_worst_half=measure.goal is not None)
     champion = Pool.of([first])
-    means = [mean_score(run.scores) for run in runs]
+    means = [measure.average(run.scores) for run in runs]
     return Preflight(
         drawings=len(runs),
         lowest_score=min(means),
         highest_score=max(means),
         seconds=seconds,
         needed_blocks=needed_blocks,
-        untrained={name: None if run is None else mean_score(run.scores) for name, run in found.items()},
+        untrained={name: None if run is None else measure.average(run.scores) for name, run in found.items()},
         paid_for_nothing=tuple(
             name
             for name, run in found.items()
@@ -161,6 +163,7 @@ async def run_evaluator_preflight(
         ),
         advice=advise(artefacts.evaluator, Pool.of(runs), champion, found[NEIGHBOUR], rule, engine=engine),
         warnings=warnings,
+        baseline_score=measure.average([one for run in runs for one in run.scores]),
     )
 
 

@@ -7,10 +7,11 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.promotion import ModelRun, compute_gain, mean_score
+from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
+from zarathustra.core.statistics.worst_half import compute_proven_gain
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro, Seed
-from zarathustra.formats.measures import ONE
+from zarathustra.formats.measures import ONE, Measure
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.versions import find_level
@@ -133,7 +134,9 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
     """Raise Invalid(BAD_TERMS) if a perfect model would beat none of the runs. Warn if that is only likely."""
     if terms.open_blocks <= terms.seed_delay + 1:
         raise Invalid(Reason.BAD_TERMS, "open_blocks: the project would close before its baseline is scored; raise it")
-    measure, baseline = spec.measure, mean_score([one for run in runs for one in run.scores])
+    measure, baseline = spec.measure, spec.measure.average([one for run in runs for one in run.scores])
+    if measure.goal is not None:
+        return _check_goal(runs, baseline, measure, terms)
     headroom = measure.find_headroom(baseline)
     if headroom is None and measure.is_best_assumed:
         return [f"The baseline beats {measure.format_score(0)}, which counts as perfect: choose another `best`."]
@@ -156,6 +159,22 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         f"nobody can win: the baseline has {measure.format_score(baseline)}, and a perfect model could prove a gain of "
         f"only {measure.format_gain(max(0, *bounds))}, but a win needs {measure.format_gain(terms.min_gain)}. {fix}",
     )
+
+
+def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, terms: Terms) -> list[str]:
+    """Raise Invalid(BAD_TERMS) if nobody can win a project with a goal. Warn if its baseline has reached the goal."""
+    start = f"baseline has {measure.format_score(baseline)}"
+    # If rounds can beat the best value, a perfect model's rounds are unknown.
+    if measure.pays_for_ratios and all(max(run.scores) <= 0 for run in runs):
+        proven = max(compute_proven_gain(run.scores, [Micro(0)] * len(run.scores)) for run in runs)
+        if proven < terms.min_gain:
+            why = "its errors are so rare that many test batches have almost none. Use more samples in each round"
+            if -baseline < terms.min_gain:
+                why = "a win needs more than a perfect model gains. Create the project again from these weights"
+            raise Invalid(Reason.BAD_TERMS, f"nobody can win: the {start}, and {why}")
+    if measure.has_reached_goal(baseline):
+        return [f"The {start}, which already meets the goal of {measure.format_goal()}: choose a harder goal."]
+    return []
 
 
 def _compute_perfect_gain(run: ModelRun, best: Micro, spec: ProjectSpec, terms: Terms) -> Micro:

@@ -25,7 +25,8 @@ class Rule:
     """The statistical test that a submitted model must pass to replace a project's best model.
 
     The significance level is `level` if that is set. Otherwise it is computed from `alpha_ppm`, the project's alpha in
-    parts per million, and `k`, the number of earlier evaluations.
+    parts per million, and `k`, the number of earlier evaluations. A project with a goal sets `is_worst_half`, and has
+    no level.
     """
 
     rounds: int
@@ -33,6 +34,7 @@ class Rule:
     alpha_ppm: Ppm
     k: int = 0
     level: Decimal | None = None
+    is_worst_half: bool = False
 
 
 @dataclass(frozen=True, eq=False)
@@ -77,7 +79,9 @@ def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: Rule)
     for _ in range(TASKS):
         rounds = random.integers(0, champion.scores.size, rule.rounds)
         runs = champion.choose(rounds), challenger.choose(rounds)
-        gain = compute_gain(*runs, k=rule.k, alpha_ppm=rule.alpha_ppm, level=rule.level)
+        gain = compute_gain(
+            *runs, k=rule.k, alpha_ppm=rule.alpha_ppm, level=rule.level, is_worst_half=rule.is_worst_half
+        )
         promoted += gain.lower_bound >= rule.min_gain
     return promoted / TASKS
 

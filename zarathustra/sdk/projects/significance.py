@@ -8,7 +8,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
-from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level, find_opt_in_format
+from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level, find_opt_in_format, has_goal
 from zarathustra.sdk.projects.definition import Terms
 
 
@@ -26,6 +26,8 @@ def validate_level(evaluator: bytes, terms: Terms) -> None:
     The champion is the project's best model so far. Each resubmission costs one evaluation fee, and wins with a
     probability of at most the evaluator's significance level. A lucky win earns about the smallest possible reward.
     """
+    if has_goal(evaluator) and terms.alpha_ppm != Terms.alpha_ppm:
+        raise Invalid(Reason.BAD_TERMS, "alpha_ppm has no effect in a project with a goal: remove it from terms.toml")
     level = find_level(evaluator)
     if level is None:
         return

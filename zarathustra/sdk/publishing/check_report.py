@@ -11,6 +11,7 @@ from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro
+from zarathustra.formats.gain_texts import describe_deciding_batches, describe_next_step, describe_pay
 from zarathustra.formats.measures import ONE, Ceilings, Measure
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import OpenArchitecture
@@ -118,9 +119,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
         rows |= describe_competition(project, baseline)
         rows |= {"warning": " ".join(warnings)} if (warnings := _list_warnings(report)) else {}
     else:
-        rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
-        rows |= _describe_best_reward(project, tried)
-        rows["level"] = _describe_level(project)
+        rows |= _describe_continuous(project, tried)
         rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
     return rows | {
         "terms": "accepted",
@@ -133,6 +132,19 @@ def _describe(report: CheckReport) -> dict[str, str]:
             else {}
         ),
         **({"not checked": report.not_checked} if report.not_checked else {}),
+    }
+
+
+def _describe_continuous(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> dict[str, str]:
+    terms, measure = project.terms, project.measure
+    baseline = tried.baseline_score if isinstance(tried, Preflight) else None
+    rows = {"rewards": describe_rewards(terms, measure, baseline) + _warn_of_split_improvements(project, tried)}
+    rows |= _describe_best_reward(project, tried)
+    if measure.goal is None:
+        return rows | {"level": _describe_level(project)}
+    return rows | {
+        "goal": f"{measure.format_goal()}; gains beyond it are paid too, while the pool lasts",
+        "rule": f"a model is paid for its gain on {describe_deciding_batches(terms.rounds)}",
     }
 
 
@@ -266,7 +278,7 @@ def _warn_of_split_improvements(project: LocalProject, tried: Preflight | Compet
     headroom = best - tried.highest_score if best is not None and isinstance(tried, Preflight) else 0
     if terms.reward_rule is RewardRule.FIXED:
         return '. Contributors earn more by submitting a gain in small steps: prefer reward_rule = "linear"'
-    is_steep = terms.reward_rate * headroom >= 2 * terms.max_reward
+    is_steep = project.measure.goal is None and terms.reward_rate * headroom >= 2 * terms.max_reward
     return ". A larger gain earns more in several steps: lower reward_rate, or raise max_reward" if is_steep else ""
 
 
@@ -275,7 +287,11 @@ def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = No
     if measure.is_plain_gain:
         prize = build_prize(terms, terms.guaranteed, terms.currency, measure)
         return replace(prize, baseline=baseline).describe()
-    least = f"a proven gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
+    least = f"a proven gain of {measure.format_gain(terms.min_gain, baseline)} in {measure.name}"
+    if measure.goal is not None and terms.reward_rule is RewardRule.LINEAR:
+        step = "" if baseline is None else f"{describe_next_step(measure, baseline, terms, terms.currency)}. "
+        most = terms.currency.format(terms.max_reward)
+        return f"{step}{describe_pay(measure)} A win needs {least}, and earns at most {most}"
     reward = compute_reward(terms, terms.min_gain)
     if terms.reward_rule is RewardRule.FIXED or reward == terms.max_reward:
         return f"{least} or more earns {terms.currency.format(reward)}"
@@ -303,11 +319,11 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
         rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
     if tried.warnings:
         rows["caution"] = " ".join(tried.warnings)
-    return rows | _describe_advice(tried.advice, measure)
+    return rows | _describe_advice(tried.advice, measure, tried.baseline_score)
 
 
-def _describe_advice(advice: Advice, measure: Measure) -> dict[str, str]:
-    found = "no gain" if advice.found_gain is None else f"a gain of {measure.format_gain(advice.found_gain)}"
+def _describe_advice(advice: Advice, measure: Measure, baseline: Micro | None) -> dict[str, str]:
+    found = "no gain" if advice.found_gain is None else f"a gain of {measure.format_gain(advice.found_gain, baseline)}"
     fitting = [
         "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}",
         "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",

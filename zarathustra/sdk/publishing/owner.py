@@ -27,7 +27,7 @@ from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_3_OPERATIONS
 from zarathustra.formats.opt_in import list_module_formats, list_open_formats
 from zarathustra.formats.python_evaluator import prepare_python
-from zarathustra.formats.versions import find_level, find_opt_in_format
+from zarathustra.formats.versions import EVALUATOR_7, find_level, find_opt_in_format, has_goal
 from zarathustra.legacy.exact_engine.rounding import describe_small_columns, validate_no_leak
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
@@ -158,6 +158,9 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
         raise Invalid(Reason.BAD_TERMS, f"{why} {OPEN_FORMAT} and remove the ops {later}, or run `project init` again")
     if missing := [name for name in list_module_formats(artefacts.architecture) if name not in network.formats]:
         why = f"this network's operators have not enabled {missing[0]}, which this torch module needs"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: ask them to upgrade, and to add it to FORMATS and the network file")
+    if has_goal(artefacts.evaluator) and EVALUATOR_7 not in network.formats:
+        why = f"this network's operators have not enabled {EVALUATOR_7}, which a project with a goal needs"
         raise Invalid(Reason.BAD_TERMS, f"{why}: ask them to upgrade, and to add it to FORMATS and the network file")
     if find_level(artefacts.evaluator) and (needed := find_opt_in_format(artefacts.evaluator)) not in network.formats:
         why = f"this network's operators have not enabled {needed}: remove the level, and use the earlier format"

@@ -41,6 +41,7 @@ class Progress:
         reason: Why the evaluation produced no scores, if it did not.
         report_cid: The IPFS address of the operators' evaluation report, once there is one.
         kind: In a competition with a checked test set, whether the submission is that check or an entrant's claim.
+        miss: Why a model of a continuous project got NOT_IMPROVED. `explanation` includes it.
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
     """
 
@@ -52,6 +53,7 @@ class Progress:
     report_cid: Cid | None
     is_claim: bool = False  # it is a claim in a competition on a hidden test set
     kind: TaskKind = TaskKind.OTHER
+    miss: str = ""
     reward: Reward | None = None
 
     def __repr__(self) -> str:
@@ -70,7 +72,9 @@ class Progress:
     @property
     def explanation(self) -> str:
         """What the outcome means and what to do next."""
-        return explain_outcome(self.submission.outcome, self.reason, is_claim=self.is_claim, kind=self.kind)
+        return explain_outcome(
+            self.submission.outcome, self.reason, is_claim=self.is_claim, kind=self.kind, miss=self.miss
+        )
 
 
 async def fetch_progress(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Progress:
@@ -88,6 +92,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     )
     settled_at = next((event.block_number for event in seen if isinstance(event.fact, SubmissionSettled)), None)
     has_won = submission.outcome is Outcome.IMPROVED and index != BASELINE_INDEX and not competition.deadline
+    is_miss = submission.outcome is Outcome.NOT_IMPROVED and index != BASELINE_INDEX and not competition.deadline
     return Progress(
         project_id=project_id,
         index=index,
@@ -97,6 +102,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         report_cid=report_cid,
         is_claim=index != BASELINE_INDEX and competition.deadline != 0 and not competition.is_check(index),
         kind=classify_submission(competition, index),
+        miss=await _fetch_miss(reader, project_id, submission) if is_miss else "",
         reward=await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None,
     )
 
@@ -175,6 +181,18 @@ async def _fetch_stakes(reader: Reader, opened: TaskOpened | None) -> Mapping[Op
         return {}
     sealed = await reader.tasks.fetch_operator_set(opened.set_version)
     return sealed.stakes
+
+
+async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submission) -> str:
+    from zarathustra.formats.gain_texts import explain_miss
+    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+
+    return explain_miss(
+        await fetch_measure(reader, project_id),
+        champion=submission.champion_score,
+        challenger=submission.challenger_score,
+        bound=submission.gain_lower_bound,
+    )
 
 
 async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:

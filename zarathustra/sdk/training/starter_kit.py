@@ -20,6 +20,7 @@ from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
+from zarathustra.formats.gain_texts import write_goal_invitation
 from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata import MODEL_SOURCE, Metadata
 from zarathustra.formats.metrics import METRICS
@@ -160,17 +161,24 @@ def _build_brief(
 ) -> Brief:
     reward, is_fixed = token.format(best_reward), project.reward_rule is RewardRule.FIXED
     is_scored = project.status is not ProjectStatus.BASELINE
+    score = project.champion_score
+    if measure.goal is None:
+        invitation = write_invitation(score, project.min_gain, reward, is_fixed=is_fixed, measure=measure)
+    else:
+        invitation = write_goal_invitation(measure, score, project, token)
     return Brief(
         project_id=project_id,
-        invitation=write_invitation(
-            project.champion_score, project.min_gain, reward, is_fixed=is_fixed, measure=measure
-        ),
+        invitation=invitation,
         title=about.title,
         description=about.description,
         measure=measure,
         champion_score=measure.format_score(project.champion_score) if is_scored else "is being scored",
-        min_gain=measure.format_gain(project.min_gain),
-        worse_tolerance=measure.format_gain(project.worse_tolerance),
+        min_gain=measure.format_gain(project.min_gain, score if is_scored else None),
+        worse_tolerance=measure.format_gain(
+            project.worse_tolerance, score - project.worse_tolerance if is_scored else None
+        ),
+        rounds=project.rounds,
+        is_fixed_reward=is_fixed,
         bond=token.format(project.bond),
         fee=token.format(project.fee),
         owner_pays_misses=project.owner_pays_misses,

@@ -1,25 +1,53 @@
 """Copies a user's torch module and reads its outputs. Needs torch, but not ONNX."""
 
 import copy
-from typing import Any
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any, Final
 
+import torch
 from torch import Tensor, nn
-from torch.utils._pytree import tree_leaves
+from torch.overrides import TorchFunctionMode
 
 from zarathustra.converters.loading import summarize
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
+SHARED_ELEMENTS: Final = 2**16  # smaller tensors are not worth sharing
+
 
 def copy_module(module: nn.Module) -> nn.Module:
     """Return a deep copy, even of a module that holds computed tensors, as `weight_norm` or a stored state does."""
-    held = [one for one in tree_leaves([vars(part) for part in module.modules()]) if isinstance(one, Tensor)]
-    computed = {id(one): one.detach().clone() for one in held if not one.is_leaf or one.is_sparse_csr}
     try:
-        return copy.deepcopy(module, computed)
+        shared = _share_frozen_weights(module)
+        with _DetachingCopies():
+            return copy.deepcopy(module, shared)
     except Exception as error:  # the user's attributes may raise anything
         why = f"the module cannot be copied: {summarize(error)}. Delete the attributes that `forward` does not need"
         raise Invalid(Reason.BAD_ARGUMENT, why) from error
+
+
+def _share_frozen_weights(module: nn.Module) -> dict[int, nn.Parameter]:
+    """Return copy-on-write clones of the large frozen parameters, by their ids. A conversion makes dozens of copies."""
+    clones = {}
+    for weight in module.parameters():
+        if type(weight) is nn.Parameter and not weight.requires_grad and weight.numel() >= SHARED_ELEMENTS:
+            with suppress(RuntimeError):  # it is sparse, or its memory is not torch's own
+                # Torch locks the size of memory that NumPy can see. A write from there would change all clones.
+                if weight.is_cpu and weight.untyped_storage().resizable():
+                    clones[id(weight)] = nn.Parameter(torch._lazy_clone(weight), requires_grad=False)
+    return clones
+
+
+class _DetachingCopies(TorchFunctionMode):
+    """Context in which `deepcopy` detaches the tensors that torch refuses to copy, in whichever object holds them."""
+
+    def __torch_function__(
+        self, func: Callable[..., Any], types: Any, args: Sequence[Any] = (), kwargs: Any = None
+    ) -> Any:
+        if func is Tensor.__deepcopy__ and (not args[0].is_leaf or args[0].is_sparse_csr):
+            return args[0].detach().clone()
+        return func(*args, **kwargs or {})
 
 
 def flatten_outputs(outputs: Any) -> list[Tensor]:

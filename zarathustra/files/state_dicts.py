@@ -11,8 +11,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import PARAMETERS, encode_arrays, to_array
 from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.module_state import COUNTER, FIXED_PREFIX, NAME, StateTensor
-from zarathustra.formats.parameters import parse_base
+from zarathustra.formats.module_state import COUNTER, NAME, StateTensor
+from zarathustra.formats.parameters import iter_fixed_state
 
 COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
 MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
@@ -26,15 +26,14 @@ def encode_state(
 ) -> bytes:
     """Return a checkpoint's weights as float32. Raises Invalid unless they mean the same in the owner's module."""
     found = match_names(checkpoint, architecture, attributes)
-    given = [one for one in architecture.fixed if found.keys() & one.names]
-    published = parse_base(architecture, base) if given else {}
-    for one in given:
-        if not _is_close(_read_tensor(one, found), published[FIXED_PREFIX + one.name]):
+    given = {one for one in architecture.fixed if found.keys() & one.names}
+    for one, published in iter_fixed_state(architecture, base) if given else ():
+        if one in given and not _is_close(read_tensor(one, found), published):
             why = f"`{one.name}` differs from the project's, which contributors cannot change"
             remedy = "Start from `zarathustra.load_champion(module, folder)`, and do not train or round it"
             raise Invalid(Reason.BAD_SHAPE, f"{why}. {remedy}")
     with np.errstate(over="ignore"):  # validation reports infinity
-        weights = {one.name: _read_tensor(one, found).astype(np.float32) for one in architecture.weights}
+        weights = {one.name: read_tensor(one, found).astype(np.float32) for one in architecture.weights}
     return encode_arrays(weights, PARAMETERS)
 
 
@@ -45,11 +44,21 @@ def match_names(
 
     Raises Invalid(BAD_SHAPE) if a weight is missing, a tensor is unknown, or a shape differs.
     """
+    return match_state(checkpoint, architecture.weights, architecture.fixed, attributes)
+
+
+def match_state(
+    checkpoint: Mapping[str, Any],
+    weights: tuple[StateTensor, ...],
+    fixed: tuple[StateTensor, ...],
+    attributes: Mapping[str, Any],
+) -> dict[str, Any]:
+    """Like `match_names`, for a module that has no architecture yet."""
     saved = dict(_iter_tensors(checkpoint))
-    prefix = _find_prefix(saved, architecture.weights)
+    prefix = _find_prefix(saved, weights)
     tensors = dict(_iter_tensors(attributes)) | saved
     found = {name.removeprefix(prefix): one for name, one in tensors.items() if name.startswith(prefix)}
-    known = {name: one for one in architecture.weights + architecture.fixed for name in one.names}
+    known = {name: one for one in weights + fixed for name in one.names}
     for name in filter(known.__contains__, found):
         _validate_shape(name, found[name], known[name])
     for name in saved:
@@ -86,7 +95,7 @@ def _validate_shape(name: str, tensor: Any, wanted: StateTensor) -> None:
         raise Invalid(Reason.BAD_SHAPE, f"{why}. {OTHER_CLASS}")
 
 
-def _read_tensor(one: StateTensor, found: Mapping[str, Any]) -> NDArray[Any]:
+def read_tensor(one: StateTensor, found: Mapping[str, Any]) -> NDArray[Any]:
     first, *others = (to_real_array(found[name]).reshape(one.stored_shape) for name in one.names if name in found)
     if not all(np.array_equal(first, other, equal_nan=True) for other in others):
         raise Invalid(Reason.BAD_SHAPE, f"the project ties {' and '.join(one.names)}, but they differ. {OTHER_CLASS}")
@@ -94,8 +103,10 @@ def _read_tensor(one: StateTensor, found: Mapping[str, Any]) -> NDArray[Any]:
 
 
 def _is_close(found: NDArray[Any], published: NDArray[Any]) -> bool:
+    if np.array_equal(found, published):
+        return True
     if published.dtype.kind != "f":
-        return np.array_equal(found, published)
+        return False
     typical = np.quantile(np.abs(np.nan_to_num(published, posinf=0, neginf=0)), 0.5, method="lower")
     return np.allclose(found, published, ROUNDING, ROUNDING * min(typical, 1), equal_nan=True)
 

@@ -10,25 +10,27 @@ import os
 import re
 import zipfile
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from io import BytesIO
 from pathlib import Path
 from pickle import UnpicklingError
-from typing import Any, Final, Protocol, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.adapters import describe_adapter, require_same_settings, restore_adapter_names
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
 from zarathustra.files.reading import describe_content, read_file
 from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, encode_state, list_attributes
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.module_state import COUNTER
 from zarathustra.formats.open_architecture import AnyArchitecture
@@ -37,7 +39,12 @@ from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.starter_kit.install_source import build_install_hint
 
-PRETRAINED_FILES: Final = ("model.safetensors", "model.safetensors.index.json", "adapter_model.safetensors")
+PRETRAINED_FILES: Final = (
+    "model.safetensors",
+    "model.safetensors.index.json",
+    "adapter_model.safetensors",
+    "adapter_model.bin",
+)
 MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
 ADVICE: Final = "save only the weights: torch.save(model.state_dict(), 'model.pt')"
@@ -54,6 +61,7 @@ class Module(Protocol):
 
 
 Model: TypeAlias = Module | Mapping[str, NDArray[Any]] | str | Path
+T = TypeVar("T")
 ReadPart: TypeAlias = Callable[[str], bytes]
 
 
@@ -78,7 +86,7 @@ def encode_model(model: Model) -> bytes:
 def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes = b"") -> bytes:
     """Return a module, a state dict or a checkpoint as the weights file of a fixed architecture. Raises Invalid.
 
-    For an `architecture/4`, any fixed state in the model must equal that in `base`.
+    For a converted module, any fixed state and adapter settings must equal those in `base`.
     """
     if isinstance(model, bytes):
         return fit_parameters(model, architecture, base)
@@ -90,6 +98,7 @@ def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes
         return encode_state(model, architecture, base, {})
     if not hasattr(type(model), "named_modules"):
         raise Invalid(Reason.BAD_SHAPE, f"found a {type(model).__name__}, expected a module, arrays by name or a path")
+    require_same_settings(describe_adapter(model), base)
     return encode_state(model.state_dict(), architecture, base, list_attributes(model))
 
 
@@ -98,11 +107,29 @@ def _decode_state(architecture: Architecture, base: bytes, content: bytes, read_
     with suppress(Invalid):
         read_tensors(content, {one.name: one.stored_shape for one in architecture.weights}, DTYPES)
         return content
-    found, names = _read_tensors(content, read_part), list(architecture.tensors)
+    found, adapter_config = _decode_checkpoint(list(architecture.tensors), content, read_part)
+    require_same_settings(adapter_config, base)
+    return encode_state(found, architecture, base, {})
+
+
+def read_checkpoint(path: Path, names: Sequence[str]) -> tuple[Mapping[str, Any], bytes]:
+    """Read a checkpoint of a module whose weights have these names. If peft saved it, also return its settings."""
+    return _read_path(path, partial(_decode_checkpoint, names))
+
+
+def _decode_checkpoint(names: Sequence[str], content: bytes, read_part: ReadPart) -> tuple[Mapping[str, Any], bytes]:
+    found = _read_tensors(content, read_part)
     restored = dict(zip(_strip_wrapper_prefixes(names), names, strict=True))
     if found.keys() == restored.keys():  # `encode_model` takes the owner's `net.` for a wrapper
-        found = {restored[name]: one for name, one in found.items()}
-    return encode_state(found, architecture, base, {})
+        return {restored[name]: one for name, one in found.items()}, b""
+    adapter = restore_adapter_names(found, names)
+    if adapter.keys() == found.keys():
+        return found, b""
+    with suppress(Invalid):
+        if config := read_part(ADAPTER_CONFIG):
+            return adapter, config
+    why = f"this is a peft adapter without its {ADAPTER_CONFIG}, so its settings cannot be checked"
+    raise Invalid(Reason.BAD_SHAPE, f"{why}. Pass the folder that `save_pretrained` wrote")
 
 
 def read_base(path: Path, architecture: bytes) -> bytes:
@@ -112,7 +139,7 @@ def read_base(path: Path, architecture: bytes) -> bytes:
     return encode_model(path)
 
 
-def _read_path(path: Path, decode: Callable[[bytes, ReadPart], bytes]) -> bytes:
+def _read_path(path: Path, decode: Callable[[bytes, ReadPart], T]) -> T:
     if os.path.isdir(path):  # unlike Path.is_dir, it raises nothing
         path = next((path / name for name in PRETRAINED_FILES if os.path.exists(path / name)), path)
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)

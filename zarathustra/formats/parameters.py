@@ -138,6 +138,12 @@ def iter_fixed_state(architecture: Architecture, raw: bytes) -> Iterator[tuple[S
         yield one, _upcast_to_float32(stored) if stored.dtype in DTYPES.values() else stored
 
 
+def read_positions(architecture: Architecture, raw: bytes) -> Tensors:
+    """Return those of the nodes' tensors in a valid base that refer to weights."""
+    specs, tensors = architecture.base_tensors, _read_module_base(architecture, raw, _read_views(architecture, raw))
+    return {name: one for name, one in tensors.items() if name in specs and holds_positions(one, specs[name])}
+
+
 def _parse_module_base(architecture: Architecture, raw: bytes) -> Tensors:
     """Parse the base of a converted module. With a valid base, all valid weights make a valid model.
 

@@ -1,6 +1,6 @@
-"""A trainable torch module for an `architecture/4`, with the owner's state dict but none of the owner's code."""
+"""A trainable torch module for a converted module, with the owner's state dict but none of the owner's code."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -14,8 +14,8 @@ from torch.nn import functional
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture, Node, compute_last_uses
-from zarathustra.formats.module_state import ATTRIBUTE, COUNTER, FIXED_PREFIX, PARAMETER, StateTensor
-from zarathustra.formats.parameters import Tensors, holds_positions, parse_base, parse_trained
+from zarathustra.formats.module_state import ATTRIBUTE, COUNTER, PARAMETER, StateTensor
+from zarathustra.formats.parameters import Tensors, holds_positions, iter_fixed_state, parse_base, parse_trained
 from zarathustra.scoring.model import BUILDERS, GraphModule
 
 Arguments = Mapping[str, Any]
@@ -27,16 +27,16 @@ class EquivalentModule(GraphModule):
 
     def __init__(self, architecture: Architecture, weights: bytes, base: bytes) -> None:
         nn.Module.__init__(self)  # it has no layers of its own
-        self.register_load_state_dict_pre_hook(_drop_counters)  # type: ignore[no-untyped-call]
+        self.register_load_state_dict_pre_hook(_drop_extra_state)  # type: ignore[no-untyped-call]
         self._frozen = ()
         frozen, trained = parse_base(architecture, base), parse_trained(architecture, weights)
         self.architecture = architecture
-        self._graph = _Graph(architecture, frozen)
+        self._graph = GraphFunction(architecture, frozen)
         for one in architecture.weights:
             self._register(one, trained[one.name], is_trained=True)
-        for one in architecture.fixed:
+        for one, values in iter_fixed_state(architecture, base):
             if one.role != ATTRIBUTE:
-                self._register(one, frozen[FIXED_PREFIX + one.name], is_trained=False)
+                self._register(one, values, is_trained=False)
 
     def _register(self, one: StateTensor, values: NDArray[Any], *, is_trained: bool) -> None:
         """Add a tensor to torch's own tables, where an untrusted name cannot replace a method or an attribute."""
@@ -54,9 +54,7 @@ class EquivalentModule(GraphModule):
         found, wanted = tuple(tuple(one.shape[1:]) for one in inputs), self.architecture.taken_shapes
         if [shape or (1,) for shape in found] != [item.shape for item in self.architecture.inputs]:
             raise Invalid(Reason.BAD_SHAPE, "the model takes samples of other shapes", found=found, wanted=wanted)
-        state = self.state_dict(keep_vars=True)
-        weights = [_flatten(state[one.name]) for one in self.architecture.weights]
-        values = self._graph.run(torch.cat([weights[0].new_zeros(1), *weights]), inputs)
+        values = self._graph.run(concatenate_weights(self.architecture, self.state_dict(keep_vars=True)), inputs)
         outputs = tuple(
             y.reshape(len(y), *one.shape).to(y.dtype if one.dtype == "float32" else getattr(torch, one.dtype))
             for y, one in zip(values, self.architecture.returns, strict=True)
@@ -64,9 +62,17 @@ class EquivalentModule(GraphModule):
         return outputs[0] if len(outputs) == 1 else outputs
 
 
-def _drop_counters(_module: nn.Module, state: dict[str, Tensor], prefix: str, *_: object) -> None:
-    for name in [name for name in state if name.startswith(prefix) and name.endswith(COUNTER)]:
-        del state[name]
+def _drop_extra_state(_module: nn.Module, state: dict[str, Any], prefix: str, *_: object) -> None:
+    """Remove the entries of the owner's state dict that no project has: counters, and settings such as `_metadata`."""
+    for name, value in list(state.items()):
+        if name.startswith(prefix) and (name.endswith(COUNTER) or not hasattr(value, "shape")):
+            del state[name]
+
+
+def concatenate_weights(architecture: Architecture, state: Mapping[str, Tensor]) -> Tensor:
+    """Return the vector to which the positions in a base refer."""
+    weights = [_flatten(state[one.name]) for one in architecture.weights]
+    return torch.cat([weights[0].new_zeros(1), *weights])
 
 
 def _flatten(weight: Tensor) -> Tensor:
@@ -80,7 +86,7 @@ def restore_tensor(one: StateTensor, values: NDArray[Any]) -> Tensor:
     return tensor[..., 0] + 1j * tensor[..., 1] if one.is_complex else tensor.reshape(one.shape)
 
 
-class _Graph:
+class GraphFunction:
     """Runs an architecture's nodes as a function of the concatenated weights."""
 
     def __init__(self, architecture: Architecture, base: Tensors) -> None:
@@ -93,11 +99,15 @@ class _Graph:
         self._positions = torch.tensor(
             np.concatenate([np.zeros(0, int), *(base[name].ravel() for name in self._shapes)])
         )
-        self._constants = {name: torch.tensor(base[name]) for name in specs if name not in self._shapes}
+        self._constants = {
+            name: torch.from_numpy(np.require(base[name], requirements="W"))
+            for name in specs
+            if name not in self._shapes
+        }
         self._functions = list(map(_build_function, architecture.nodes))
         self._last_uses = compute_last_uses(architecture.nodes, architecture.outputs)
 
-    def run(self, weights: Tensor, inputs: tuple[Tensor, ...]) -> list[Tensor]:
+    def run(self, weights: Tensor, inputs: Sequence[Tensor]) -> list[Tensor]:
         graph, tensors = self._architecture, self._look_up_tensors(weights)
         values = {
             item.id: x.to(weights.dtype).reshape(-1, *item.shape) for item, x in zip(graph.inputs, inputs, strict=True)

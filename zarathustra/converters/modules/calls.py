@@ -3,8 +3,9 @@
 import inspect
 import traceback
 from collections import defaultdict, deque
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from threading import get_ident
 from typing import Any, Final
 
 import torch
@@ -12,7 +13,7 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
 from zarathustra.converters.loading import summarize
-from zarathustra.converters.modules.refusals import BRANCHING, RefusalError
+from zarathustra.converters.modules.refusals import AUTOCAST, BRANCHING, RefusalError
 from zarathustra.converters.modules.tracer import Tracer
 from zarathustra.converters.onnx.origins import quote_source
 from zarathustra.core.errors import Invalid
@@ -43,6 +44,17 @@ def call_module(module: nn.Module, batch: Sequence[Tensor], *modes: AbstractCont
         rule = "The first axis of each input is a batch of any size, and no row may depend on the rest of the batch"
         raise Invalid(Reason.BAD_SHAPE, f"{why}. {rule}") from error
     return _list_outputs(returned, len(batch[0]))
+
+
+@contextmanager
+def pretend_to_compile() -> Iterator[None]:
+    """Make `torch.compiler.is_compiling()` true in this thread. Libraries then skip shortcuts that inspect a mask."""
+    original, thread = torch.compiler.is_compiling, get_ident()
+    torch.compiler.is_compiling = lambda: get_ident() == thread or original()
+    try:
+        yield
+    finally:
+        torch.compiler.is_compiling = original
 
 
 def _list_outputs(returned: Any, rows: int) -> list[Tensor]:
@@ -101,7 +113,10 @@ class WholeCalls(TorchFunctionMode):
                 if found := tracer.run_converter(func.__name__, args, options):
                     tracer.record(func.__name__, outputs := func(*args), found)
                     return outputs
-        return func(*args, **options)
+        result = func(*args, **options)
+        if torch.is_autocast_enabled("cpu") and getattr(result, "dtype", None) in (torch.float16, torch.bfloat16):
+            raise RefusalError(func.__name__, AUTOCAST)
+        return result
 
     def _encode_one_hot(self, codes: Tensor, num_classes: int = -1) -> Tensor:
         if num_classes < 0 and self._tracer.elements.is_traced(codes):

@@ -1,12 +1,11 @@
-"""Traces a torch module, and writes the three files of an `architecture/4`."""
+"""Traces a torch module, and writes the three files of an `architecture/4` or `architecture/5`."""
 
-import json
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import Any, Final, NamedTuple
 
 import numpy as np
 import torch
-from safetensors.numpy import save
 from torch import Tensor, nn
 
 from zarathustra.converters.graph.builder import (
@@ -17,33 +16,38 @@ from zarathustra.converters.graph.builder import (
     declare_input,
     serialize_nodes,
 )
-from zarathustra.converters.modules.calls import Squeezes, WholeCalls, call_module
+from zarathustra.converters.modules.calls import Squeezes, WholeCalls, call_module, pretend_to_compile
 from zarathustra.converters.modules.elements import Elements
-from zarathustra.converters.modules.state import get_float_type, list_tensors, require_initialized, sort_state
+from zarathustra.converters.modules.refusals import BRANCHING, RefusalError
+from zarathustra.converters.modules.state import (
+    copy_for_evaluation,
+    get_float_type,
+    list_tensors,
+    require_initialized,
+    sort_state,
+)
+from zarathustra.converters.modules.storage import Document, TracedModule, encode_module, require_size
 from zarathustra.converters.modules.tracer import Tracer
-from zarathustra.converters.modules.verification import build_test_batch, require_independent_rows, verify
+from zarathustra.converters.modules.verification import (
+    build_test_batch,
+    encode_own_weights,
+    require_independent_rows,
+    verify,
+)
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.state_dicts import to_real_array
-from zarathustra.files.weights import encode_weights
 from zarathustra.formats.architecture import (
-    ARCHITECTURE_4,
-    FLOAT32,
-    FLOAT32_LARGE,
     MAX_INPUTS,
     MAX_MODULE_NODES,
     MODULE_OPERATIONS,
-    Architecture,
     Input,
     parse_architecture,
 )
-from zarathustra.formats.module_state import FIXED_PREFIX, PARAMETER, StateTensor
-from zarathustra.store.unixfs import compute_cid
+from zarathustra.formats.module_state import PARAMETER, StateTensor
 
 MAX_INTEGER: Final = 2**24  # float32 holds all integers up to here
-
-Document = dict[str, Any]
 
 
 class ConvertedModule(NamedTuple):
@@ -54,28 +58,25 @@ class ConvertedModule(NamedTuple):
     base: bytes
 
 
-def convert_module(module: nn.Module, example: object) -> ConvertedModule:
+def convert_module(module: nn.Module, example: object, notes: Mapping[str, str] | None = None) -> ConvertedModule:
     """Convert a torch module in evaluation mode, and verify the result against it. The module is not changed.
 
     `example` is a batch, as a tensor or a NumPy array, or a tuple with a batch for each argument of `forward`. Raises
-    Invalid if operators cannot compute the module. For an unsupported call, the message quotes its line.
+    Invalid if operators cannot compute the module. For an unsupported call, the message quotes its line. `notes` go
+    into the base's metadata.
     """
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         torch.default_generator.manual_seed(0)
         own = _prepare(module)
         batch = build_test_batch(own, _read_example(example, own))
-        weights, fixed = sort_state(own, batch)
-        document, tensors = _trace(own, batch, weights)
-        require_independent_rows(own, batch)
-        base = _encode_base(tensors, fixed, list_tensors(own))
-        document |= {"weights": list(map(_describe_tensor, weights)), "fixed": list(map(_describe_tensor, fixed))}
-        raw, architecture = _encode_architecture(document | {"base": {"cid": compute_cid(base)}})
+        raw, base = encode_module(_trace_module(own, batch, notes or {}))
+        architecture = parse_architecture(raw)
         verify(own, batch, architecture, base)
-    return ConvertedModule(raw, encode_weights(own, architecture, base), base)
+    return ConvertedModule(raw, encode_own_weights(own, architecture), base)
 
 
 def _prepare(module: nn.Module) -> nn.Module:
-    """Return a copy on the CPU, in evaluation mode and with at least float32 precision."""
+    """Return the copy to convert. Raises Invalid for the mistakes that show without running it."""
     if not isinstance(module, nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"expected an instance of torch.nn.Module, not a {type(module).__name__}")
     if any(isinstance(part, torch.jit.ScriptModule) for part in module.modules()):
@@ -83,9 +84,8 @@ def _prepare(module: nn.Module) -> nn.Module:
     if isinstance(module, nn.DataParallel | nn.parallel.DistributedDataParallel):
         return _prepare(module.module)
     require_initialized(module)
-    own = copy_module(getattr(module, "_orig_mod", module)).cpu()  # without the wrapper of torch.compile
-    own.eval()
-    return own.float() if any(one.dtype in (torch.float16, torch.bfloat16) for one in own.parameters()) else own
+    require_size(module)
+    return copy_for_evaluation(module)
 
 
 def _read_example(example: object, module: nn.Module) -> list[Tensor]:
@@ -108,8 +108,29 @@ def _cast_batch(batch: Tensor | Array, floats: torch.dtype) -> Tensor:
     return torch.tensor(values.copy()).to({"f": floats, "b": torch.bool}.get(values.dtype.kind, torch.int64))
 
 
-def _trace(
+def _trace_module(module: nn.Module, batch: Sequence[Tensor], notes: Mapping[str, str]) -> TracedModule:
+    weights, fixed = sort_state(module, batch)
+    document, tensors = _trace_without_branches(module, batch, weights)
+    require_independent_rows(module, batch)
+    document |= {"weights": list(map(_describe_tensor, weights)), "fixed": list(map(_describe_tensor, fixed))}
+    state = list_tensors(module)
+    return TracedModule(document, tensors, {one: state[one.name] for one in fixed}, notes)
+
+
+def _trace_without_branches(
     module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor]
+) -> tuple[Document, dict[str, Array]]:
+    """Trace a module's usual path, which has the fastest ops. If that branches on data, trace its compiled path."""
+    try:
+        return _trace(module, batch, weights)
+    except RefusalError as error:
+        if error.why != BRANCHING:
+            raise
+    return _trace(module, batch, weights, pretend_to_compile())
+
+
+def _trace(
+    module: nn.Module, batch: Sequence[Tensor], weights: Sequence[StateTensor], *modes: AbstractContextManager[Any]
 ) -> tuple[Document, dict[str, Array]]:
     """Run a copy of the module on one sample. Return the architecture's graph, and the nodes' tensors."""
     squeezes = Squeezes()
@@ -122,7 +143,7 @@ def _trace(
     for tensor, value in zip(sample, values, strict=True):
         elements.set_ids(tensor, elements.add_value(value).ids)
     tracer = Tracer(elements)
-    outputs = call_module(traced, sample, tracer, WholeCalls(tracer), squeezes)
+    outputs = call_module(traced, sample, *modes, tracer, WholeCalls(tracer), squeezes)
     named = {name: elements.read(one)[0].value for name, one in _number("y", outputs).items()}
     nodes, stored = _serialize(named)
     document = {
@@ -163,26 +184,3 @@ def _describe_batch(batch: Tensor) -> Document:
 def _describe_tensor(one: StateTensor) -> Document:
     role = {} if one.role == PARAMETER else {"role": one.role}
     return {"names": one.names, "shape": one.shape, **role, **({"complex": True} if one.is_complex else {})}
-
-
-def _encode_base(tensors: Mapping[str, Array], fixed: Sequence[StateTensor], state: Mapping[str, Any]) -> bytes:
-    arrays = {name: one.view(np.int32) if one.dtype == POSITION else one for name, one in tensors.items()}
-    for one in fixed:
-        values = to_real_array(state[one.name]).reshape(one.stored_shape)
-        dtype = {"f": np.promote_types(values.dtype, np.float32), "b": values.dtype}.get(values.dtype.kind, np.int64)
-        arrays[FIXED_PREFIX + one.name] = values.astype(dtype)
-    return bytes(save({name: np.ascontiguousarray(one) for name, one in arrays.items()}))
-
-
-def _encode_architecture(document: Document, engine: str = FLOAT32) -> tuple[bytes, Architecture]:
-    """Encode and parse the architecture. It gets the large engine, which fewer operators run, only if it must."""
-    raw = json.dumps({"format": ARCHITECTURE_4, "engine": engine, **document}, separators=(",", ":")).encode()
-    try:
-        return raw, parse_architecture(raw)
-    except Invalid as error:
-        if error.reason not in (Reason.TOO_EXPENSIVE, Reason.OVERSIZE):
-            raise
-        if engine == FLOAT32:
-            return _encode_architecture(document, FLOAT32_LARGE)
-        why = f"the module is too large for operators ({error.message}): use fewer layers or smaller inputs"
-        raise Invalid(error.reason, why, **error.details) from error

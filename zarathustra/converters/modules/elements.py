@@ -54,7 +54,7 @@ class Elements:
     def get_ids(self, tensor: Tensor) -> Array:
         """Return a tensor's ids. A complex tensor has a last axis of two."""
         if not self.has_ids(tensor):
-            return encode_constants(to_real_array(tensor))
+            return encode_constants(to_real_array(tensor.clone()))  # a NumPy view would end copy-on-write sharing
         real = torch.view_as_real(tensor) if tensor.is_complex() else tensor
         ids = self._storages[real.untyped_storage()][real.storage_offset() :]
         return as_strided(ids, real.shape, [ids.itemsize * stride for stride in real.stride()])
@@ -132,7 +132,7 @@ class Operand:
         """The smallest operand that broadcasts to this one."""
         return self.with_ids(_drop_repeats(self.ids))
 
-    @property
+    @cached_property
     def is_constant(self) -> bool:
         return bool(self.ids.max() <= 0)
 
@@ -165,11 +165,12 @@ def apply_stored(x: Value, name: str, stored: Array) -> Value:
 
 def encode_constants(values: ArrayLike) -> Array:
     with np.errstate(all="ignore"):  # `torch.empty` holds anything
-        return np.asarray(-np.asarray(values, np.float32).view(np.uint32).astype(np.int64))
+        return np.asarray(np.negative(np.asarray(values, np.float32).view(np.uint32), dtype=np.int64))
 
 
 def _decode_constants(ids: Array) -> Array:
-    return np.asarray(-ids).astype(np.uint32).view(np.float32)
+    bits = np.asarray(ids).astype(np.uint32)
+    return np.negative(bits, out=bits).view(np.float32)
 
 
 def _to_positions(ids: Array) -> Array:

@@ -49,7 +49,8 @@ def convert_product(a: Operand, b: Operand) -> Value:
     if a.shape[-1] > MAX_DIMENSION:
         halves = np.array_split(range(a.shape[-1]), 2)
         return add(*(convert_product(a[..., half], b[..., half, :]) for half in halves))
-    if (is_used := a.ids.reshape(-1, a.shape[-1]).any(axis=0)).any():  # skips the zeros of a truncated spectrum
+    is_used = a.ids.reshape(-1, a.shape[-1]).any(axis=0)
+    if is_used.any() and not is_used.all():  # skips the zeros of a truncated spectrum
         a, b = a[..., is_used], b[..., is_used, :]
     if a.is_stored and (not b.is_stored or a.ids.size > b.ids.size):  # a node can store only the right factor
         return move_axis(_multiply(_swap(b), _swap(a)), -1, -2)
@@ -57,7 +58,7 @@ def convert_product(a: Operand, b: Operand) -> Value:
 
 
 def _multiply(a: Operand, b: Operand) -> Value:
-    if b.is_stored and prod(b.compact.shape[:-2]) == 1:
+    if b.is_stored and (len(b.shape) == 2 or prod(b.compact.shape[:-2]) == 1):
         return linear(a.value, b.stored.reshape(-1, *b.shape[-2:])[0].T)
     if b.is_stored and a.shape[1] == 1 and b.shape[0] * max(*b.shape[1:], 2) <= MAX_DIMENSION:
         return convert_matrix_product(a.value, b.stored)  # a matrix for each row, as for each Fourier mode

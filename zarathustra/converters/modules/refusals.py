@@ -19,6 +19,7 @@ BRANCHING: Final = (
     "it turns a tensor that depends on the inputs or weights into a Python or NumPy value. Keep it a tensor, replace "
     "`if` with `torch.where`, and give loops a fixed number of steps"
 )
+AUTOCAST: Final = "`torch.autocast` rounds it to 16 bits, but operators use float32. Pass it `enabled=self.training`"
 ADVICE: Final = {  # by a part of the operator's name
     "linalg": "the engine lacks this matrix function. Use `solve`, `cholesky` or a fixed number of iterations",
     "embedding_renorm": "`max_norm` changes the weights. Remove it, and limit the norm of the result instead",

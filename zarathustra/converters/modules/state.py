@@ -1,11 +1,13 @@
-"""Sorts a torch module's tensors into weights and fixed state."""
+"""Prepares a torch module for conversion, and sorts its tensors into weights and fixed state."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import prod
 from typing import Any
+from zlib import crc32
 
+import numpy as np
 import torch
 from torch import Tensor, nn
 
@@ -13,8 +15,35 @@ from zarathustra.converters.modules.calls import call_module
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.state_dicts import list_attributes, to_real_array
+from zarathustra.files.state_dicts import COMPILED, list_attributes, to_real_array
 from zarathustra.formats.module_state import ATTRIBUTE, BUFFER, COUNTER, PARAMETER, StateTensor
+
+
+def copy_for_evaluation(module: nn.Module) -> nn.Module:
+    """Return a copy on the CPU, in evaluation mode, without `torch.compile`, and with at least float32 precision."""
+    own = copy_module(getattr(module, COMPILED, module)).cpu()
+    for parent in list(own.modules()):
+        for name, child in list(parent.named_children()):
+            if COMPILED in child._modules:
+                setattr(parent, name, child.get_submodule(COMPILED))
+    if any(one.dtype in (torch.float16, torch.bfloat16) for one in own.parameters()):
+        own.float()
+    own.train()  # layers drop their caches here
+    own.eval()
+    return own
+
+
+def list_trainable(module: nn.Module) -> list[str]:
+    return [name for name, one in module.named_parameters() if one.requires_grad]
+
+
+def read_values(tensor: Any) -> np.typing.NDArray[Any]:
+    """Return a copy of a tensor as a real array. A NumPy view would stop copies of the module from sharing it."""
+    return np.ascontiguousarray(to_real_array(tensor.detach().clone() if isinstance(tensor, Tensor) else tensor))
+
+
+def compute_checksums(tensors: Mapping[str, Any]) -> dict[str, int]:
+    return {name: crc32(read_values(one).data) for name, one in tensors.items() if isinstance(one, Tensor | np.ndarray)}
 
 
 def list_tensors(module: nn.Module) -> dict[str, Any]:
@@ -32,7 +61,7 @@ def sort_state(module: nn.Module, batch: Sequence[Tensor]) -> tuple[list[StateTe
     tensors, updated = list_tensors(module), _find_updated(module, batch)
     ignored = _find_changed(module, batch, is_training=False) | _find_unread(module, batch)
     weights, fixed = [], []
-    for one in _describe_tensors(module):
+    for one in describe_tensors(module):
         if (one.role == PARAMETER and tensors[one.name].requires_grad) or (
             one.role != ATTRIBUTE and one.name in updated
         ):
@@ -44,7 +73,8 @@ def sort_state(module: nn.Module, batch: Sequence[Tensor]) -> tuple[list[StateTe
     return weights, fixed
 
 
-def _describe_tensors(module: nn.Module) -> list[StateTensor]:
+def describe_tensors(module: nn.Module) -> list[StateTensor]:
+    """Return a module's tensors, each once with all its names."""
     saved, found = module.state_dict(), dict[int, StateTensor]()
     for name, tensor in list_tensors(module).items():
         if name.endswith(COUNTER) or not prod(tensor.shape):
@@ -69,18 +99,20 @@ def _find_updated(module: nn.Module, batch: Sequence[Tensor]) -> set[str]:
 
 def _find_changed(module: nn.Module, batch: Sequence[Tensor], *, is_training: bool) -> set[str]:
     """Return the names of the tensors that a forward pass changes."""
-    trial = perturb(module, [name for name, one in module.named_parameters() if one.requires_grad], 0.1)
-    before = {name: to_real_array(one).tobytes() for name, one in list_tensors(trial).items()}
+    trial = perturb(module, list_trainable(module), 0.1)
+    before = compute_checksums(list_tensors(trial))
     trial.train(is_training)
     with suppress(Invalid):  # in training, it may need other arguments or return other values
         call_module(trial, batch)
-    after = {name: to_real_array(one).tobytes() for name, one in list_tensors(trial).items()}
+    after = compute_checksums(list_tensors(trial))
     return {name for name in before if before[name] != after.get(name)}
 
 
 def _find_unread(module: nn.Module, batch: Sequence[Tensor]) -> set[str]:
     """Return the names of the tensors in plain attributes without which the module returns the same outputs."""
     names, unread = list_attributes(module), set[str]()
+    if not names:
+        return unread
     expected = [one.numpy().tobytes() for one in call_module(copy_module(module), batch)]
     for path, key in [(path, key) for path, part in module.named_modules() for key in vars(part)]:
         if held := {name for name in names if f"{name}.".startswith(f"{path}.{key}.".lstrip("."))}:
@@ -95,7 +127,7 @@ def _find_unread(module: nn.Module, batch: Sequence[Tensor]) -> set[str]:
 def perturb(module: nn.Module, names: Sequence[str], size: float) -> nn.Module:
     """Return a copy with relative noise of this size in the named tensors. Zeros change too, and signs stay."""
     copy, generator = copy_module(module), torch.Generator().manual_seed(0)
-    tensors = list_tensors(copy)
+    tensors = copy.state_dict(keep_vars=True)
     for tensor in (tensors[name].detach() for name in names if name in tensors):
         if tensor.layout == torch.strided and (tensor.is_floating_point() or tensor.is_complex()):
             noise = size * torch.randn(tensor.shape, dtype=tensor.dtype, generator=generator)

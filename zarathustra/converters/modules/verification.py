@@ -10,7 +10,8 @@ from torch import Tensor, nn
 
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.modules.calls import call_module
-from zarathustra.converters.modules.state import get_float_type, perturb
+from zarathustra.converters.modules.state import copy_for_evaluation, get_float_type, list_trainable, perturb
+from zarathustra.converters.modules.trainability import find_unused_weights, format_names
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -36,6 +37,10 @@ MIXES_ROWS: Final = (
 DIFFERS: Final = (
     "operators would compute other outputs than the module{}. They use float32, and round magnitudes below 1e-12 to 0: "
     "rescale very small or very precise values. Also keep all of `forward` in torch tensors"
+)
+STALE: Final = (
+    "operators would ignore changes to {}, because evaluation mode reads a cached or merged copy instead. Compute it "
+    "in each call of `forward` (in loralib, pass `merge_weights=False`), or pass a module that has not run yet"
 )
 
 
@@ -70,11 +75,46 @@ def require_independent_rows(module: nn.Module, batch: Sequence[Tensor]) -> None
 
 
 def verify(module: nn.Module, batch: Sequence[Tensor], architecture: Architecture, base: bytes) -> None:
-    """Raise Invalid unless the engine agrees with the module, also for other weights, since zeros hide errors."""
-    changed = perturb(module, [one.name for one in architecture.weights], 0.1)
-    for one, when in ((module, ""), (changed, " once its weights change")):
-        found = _run_engine(architecture, encode_weights(one.state_dict(), architecture, base), base, batch)
-        _require_close(found, *_compute_reference(one, batch), DIFFERS.format(when))
+    """Raise Invalid unless the engine agrees with the module, as it is and after a contributor has trained it."""
+    expected, limits = _compute_reference(module, batch)
+    found = _run_engine(architecture, encode_own_weights(module, architecture), base, batch)
+    _require_close(found, expected, limits, DIFFERS.format(""))
+
+    training = _start_training(module, batch, architecture, expected, limits)
+    if unused := find_unused_weights(architecture, base, architecture.outputs):
+        changed = perturb(training, unused, 0.1)
+        changed.eval()
+        _require_close(_run(changed, batch), expected, limits, STALE.format(format_names(unused)))
+
+    trained = perturb(training, list(architecture.tensors), 0.1)
+    found = _run_engine(architecture, encode_own_weights(trained, architecture), base, batch)
+    trained.eval()
+    _require_close(found, *_compute_reference(trained, batch), DIFFERS.format(" once its weights change"))
+
+
+def _start_training(
+    module: nn.Module, batch: Sequence[Tensor], architecture: Architecture, expected: Array, limits: Array
+) -> nn.Module:
+    """Return a copy in training mode. Layers undo merges and drop caches in `train()`, or in the next forward pass."""
+    idle = copy_module(module)
+    idle.train()
+    with suppress(Invalid):
+        stepped = copy_module(idle)
+        with suppress(Invalid):  # in training, it may return other values
+            call_module(stepped, batch)
+        saved, changed = idle.state_dict(), stepped.state_dict()
+        for name in architecture.tensors:  # running statistics have moved
+            changed[name].copy_(saved[name])
+        # A step may also advance a schedule. No checkpoint holds that, so it is no part of a submission.
+        _require_close(_run(copy_for_evaluation(stepped), batch), expected, limits, UNREPEATABLE)
+        return stepped
+    return idle
+
+
+def encode_own_weights(module: nn.Module, architecture: Architecture) -> bytes:
+    """Return the weights file of the module that is being converted, whose fixed state needs no check."""
+    state = module.state_dict()
+    return encode_weights({name: state[name] for name in architecture.tensors}, architecture)
 
 
 def differs_from_project(module: nn.Module, architecture: Architecture, weights: bytes, base: bytes) -> bool:
@@ -83,9 +123,7 @@ def differs_from_project(module: nn.Module, architecture: Architecture, weights:
         torch.default_generator.manual_seed(0)
         dtypes = {"float32": get_float_type(module), "int64": torch.int64, "bool": torch.bool}
         batch = [torch.rand(ROWS, *one.shape).to(dtypes[one.dtype]) for one in architecture.takes]
-        own = copy_module(module).cpu()
-        own.eval()
-        expected, limits = _compute_reference(own, batch)
+        expected, limits = _compute_reference(copy_for_evaluation(module), batch)
         found = _run_engine(architecture, weights, base, batch)
         return found.shape != expected.shape or bool(_find_errors(found, expected, limits).any())
     return False
@@ -114,9 +152,7 @@ def _compute_reference(module: nn.Module, batch: Sequence[Tensor]) -> tuple[Arra
     if not np.isfinite(expected).all(axis=1).any():
         why = "the module returns NaN or infinity, which operators reject. Pass a realistic example, and mask with -1e9"
         raise Invalid(Reason.NOT_FINITE, why)
-    jittered = _run(
-        perturb(module, [name for name, one in module.named_parameters() if one.requires_grad], JITTER), batch
-    )
+    jittered = _run(perturb(module, list_trainable(module), JITTER), batch)
     finite, other = (np.where(np.isfinite(one), one, 0) for one in (expected, jittered))
     largest = np.hstack(
         [np.full(one[0].numel(), one.double().nan_to_num(0, 0, 0).abs().max().item()) for one in outputs]

@@ -1,17 +1,27 @@
 """Finds the source of the owner's module, which is published as `model.py`, and builds a module from such a file."""
 
 import ast
+import inspect
 import symtable
 import sys
+import warnings
+from contextlib import suppress
 from pathlib import Path
 from textwrap import indent
-from typing import Final
+from typing import Any, Final
 
 import torch
 
+from zarathustra.converters.modules.state import describe_tensors, list_trainable, require_initialized
+from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.adapters import compare_settings, describe_adapter
+from zarathustra.files.state_dicts import match_state, read_tensor
 from zarathustra.files.user_files import read_text
+from zarathustra.files.weights import read_checkpoint
+from zarathustra.formats.module_state import ATTRIBUTE
+from zarathustra.scoring.equivalent import restore_tensor
 from zarathustra.sdk.continuous.own_code import OwnFile
 
 MAX_SOURCE_BYTES: Final = 2**22
@@ -43,28 +53,51 @@ def build_module(name: str, checkpoint: Path | None) -> tuple[torch.nn.Module, s
 def _load_checkpoint(module: torch.nn.Module, path: Path) -> None:
     from safetensors.torch import load_file
 
-    try:
+    with suppress(Exception):  # only torch's own loading initializes lazy layers, and restores extra state
         state = load_file(path) if path.suffix == ".safetensors" else torch.load(path, "cpu", weights_only=True)
         module.load_state_dict(state)
-    except Exception as error:  # torch and pickle raise many types
-        why = f"{path.name} is not this module's state dict: {' '.join(str(error).split())[:300]}"
-        raise Invalid(Reason.BAD_SHAPE, f"{why}. Save it with torch.save(module.state_dict(), path)") from error
+        return
+    try:
+        _load_submission(module, path)
+    except Invalid as error:
+        why = f"{path.name} is not this module's state dict: {error.message}"
+        raise Invalid(error.reason, why, **error.details) from error
 
 
-def find_source(module: torch.nn.Module) -> str:
-    """Return the definitions that the module's classes need, and a listing of its layers.
+def _load_submission(module: torch.nn.Module, path: Path) -> None:
+    """Load any checkpoint that `submit` reads. It must have all trainable parameters."""
+    require_initialized(module)
+    saved, trainable = [one for one in describe_tensors(module) if one.role != ATTRIBUTE], list_trainable(module)
+    if not (weights := tuple(one for one in saved if one.name in trainable)):
+        raise Invalid(Reason.BAD_ARGUMENT, "the module has no trainable parameters")
+    checkpoint, adapter_config = read_checkpoint(path, trainable)
+    if adapter_config:
+        compare_settings(adapter_config, describe_adapter(module))
+    found = match_state(checkpoint, weights, tuple(one for one in saved if one.name not in trainable), {})
+    state = {one.name: restore_tensor(one, read_tensor(one, found)) for one in saved if found.keys() & one.names}
+    module.load_state_dict(state, strict=False)
+    if not adapter_config and (missing := [one.name for one in saved if one.name not in state]):
+        warnings.warn(f"{path.name} lacks {format_names(missing)}, so the module keeps its own values", stacklevel=2)
+
+
+def find_source(module: torch.nn.Module, call: object = None) -> str:
+    """Return the definitions that the module's classes and the function `call` need, and a listing of its layers.
 
     The rest of their file stays private, because it may be a script with paths and passwords. A class from a library or
     a notebook has only the listing.
     """
-    classes = [type(part) for part in module.modules()]
+    classes: list[Any] = [type(part) for part in module.modules()]
+    if inspect.isfunction(call):
+        classes.append(call)
     files = {kind: Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or "") for kind in classes}
     own = [one for one in files.values() if one.is_file() and not {"site-packages", "dist-packages"} & set(one.parts)]
     listing = indent(f"The project's model has these layers:\n{module!r}\n", "# ")
-    if not own:
-        return listing
-    names = {kind.__name__ for kind, path in files.items() if path == own[0]}
-    return f"{_extract_definitions(read_own_file(own[0]), names)}\n\n\n{listing}".lstrip()
+    published = dict.fromkeys(path for path in own if path in (own[0], files.get(call)))
+    sources = [
+        _extract_definitions(read_own_file(path), {kind.__name__ for kind in files if files[kind] == path})
+        for path in published
+    ]
+    return "\n\n\n".join([*sources, listing]).lstrip()
 
 
 def _extract_definitions(file: OwnFile, names: set[str]) -> str:

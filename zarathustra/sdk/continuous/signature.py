@@ -4,6 +4,7 @@ An evaluator may pass keywords, nested or complex arrays, None for a first state
 array that all samples share. The module then gets a `forward` with flat batches, and the evaluator an adapter.
 """
 
+import inspect
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -15,45 +16,32 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.modules import convert_module
-from zarathustra.converters.modules.state import perturb
-from zarathustra.converters.torch_utils import copy_module
+from zarathustra.converters.modules.state import compute_checksums, copy_for_evaluation, list_trainable, perturb
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.nodes import MAX_OUTPUTS
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.torch_model import Arguments, Keys, TorchModel, list_arrays, map_arrays
+from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
+from zarathustra.sdk.continuous import call_adapter
+from zarathustra.sdk.continuous.torch_model import Arguments, Keys, TorchModel, list_arrays, map_arrays, replace_forward
 
 EXAMPLE_ROWS: Final = 8
+MAX_RESULT_ELEMENTS: Final = MAX_MESSAGE_BYTES // 2 // 8  # operators fill at most half a message, with float64
 TOLERANCE: Final = 1e-3  # relative to an output's size; torch's own results depend on the batch size
-ADAPTER: Final = '''
+ADAPTER: Final = """
 
-def _to_batches(given):
-    """Return the shape of a call's samples, and a real array with a row per sample for each input. None is zeros."""
-    samples, batches = None, []
-    for path, axis, shape, is_complex in {inputs}:
-        x = given
-        for key in path:
-            x = x.get(key) if isinstance(x, dict) else x and x[key]
-        x = _np.zeros(shape) if x is None else _np.moveaxis(x, axis, 0) if axis else _np.asarray(x)
-        samples = x.shape[: x.ndim - len(shape)] if samples is None else samples
-        if x.shape not in (shape, samples + shape):
-            raise ValueError(f"an input has the shape {{x.shape}}, but each sample needs {{shape}}: pad to one size")
-        x = _np.broadcast_to(x, samples + shape).reshape(-1, *shape)
-        batches.append(_np.stack([x.real, x.imag], -1) if is_complex else x)
-    return samples, batches
-
+{library}
 
 def _adapt(model):
-    """Return the operators' model as a function with the arguments and results of the torch module."""
-    from collections import namedtuple
+    return _wrap_model(model, {names}, {inputs}, lambda y, samples: {result})
+"""
 
-    def call(*args, **kwargs):
-        samples, batches = _to_batches(dict(zip({names}, args)) | kwargs)
-        outputs = model(*batches)
-        y = [one.reshape(samples + one.shape[1:]) for one in (outputs if isinstance(outputs, tuple) else [outputs])]
-        return {result}
 
-    return call
-'''
+class Batching(NamedTuple):
+    """A guess at how a call holds its samples: their shape, and the axes at which an array may have it."""
+
+    samples: tuple[int, ...]
+    axes: tuple[int, ...]
 
 
 class Layout(NamedTuple):
@@ -97,7 +85,11 @@ class Signature:
         """The source of the evaluator's adapter."""
         parts = (self._restore_output(number) for number in range(len(self.outputs)))
         result = _write_structure(self.result, parts)
-        return ADAPTER.format(inputs=list(map(tuple, self.inputs)), names=self.model.names, result=result)
+        source = inspect.getsource(call_adapter)
+        library = source[source.index("class _Fields") :]
+        return ADAPTER.format(
+            library=library, inputs=list(map(tuple, self.inputs)), names=self.model.names, result=result
+        )
 
     @property
     def example(self) -> tuple[Array, ...]:
@@ -109,45 +101,53 @@ class Signature:
         known = {one.path for one in self.inputs}
         if not known.issuperset(list_arrays(call)) or _list_constants(call) != _list_constants(self.call):
             raise ValueError("the calls to the model differ in an argument that is not an array: pass it as an array")
-        return list(self._functions["_to_batches"](call)[1])
+        return list(call_adapter._to_batches(call, self.inputs)[1])
 
     def build_module(self) -> nn.Module:
         """Return a module with the owner's state dict that takes and returns only real batches."""
-        if self.is_plain:
-            return self.model.module
-        module, own_class = copy_module(self.model.module), type(self.model.module)
+        return self._flatten(self._unused_module)
 
-        def forward(own: nn.Module, *batches: Tensor) -> tuple[Tensor, ...]:
-            rows = [self._run_sample(own_class, own, sample) for sample in zip(*batches, strict=True)]
+    @cached_property
+    def _unused_module(self) -> nn.Module:
+        """The module before the trial, whose caches would hide weights. If its first call sets it up, the one after."""
+        source, used = self.model.source, self.model.module
+        if any(map(nn.parameter.is_lazy, source.parameters())):
+            return used
+        fresh = TorchModel(source, self.model.example)
+        if compute_checksums(fresh.module.state_dict()) != compute_checksums(used.state_dict()):
+            return used
+        found = list_arrays(fresh.run(self.call))
+        is_repeatable = all(_is_close(found[path], y) for path, y in list_arrays(self.result).items())
+        return copy_for_evaluation(source) if is_repeatable else used
+
+    def _flatten(self, module: nn.Module) -> nn.Module:
+        def run_rows(own: nn.Module, *batches: Tensor) -> tuple[Tensor, ...]:
+            rows = [self._run_sample(own, sample) for sample in zip(*batches, strict=True)]
             return tuple(map(torch.stack, zip(*rows, strict=True)))
 
-        module.__class__ = type(own_class.__name__, (own_class,), {"forward": forward})
-        return module
+        return module if self.is_plain else replace_forward(module, run_rows)
 
     def reproduces(self, call: Arguments) -> bool:
         """Return whether the adapter gives the module's own result, with the samples in other batches."""
-        flat = TorchModel(self.build_module(), self.example)
+        flat = TorchModel(self._flatten(self.model.module), self.example)
 
         def run_in_halves(*batches: Array) -> tuple[Array, ...]:
             halves = np.array_split(range(len(batches[0])), 2)
             results = [list_arrays(flat(*(_add_two_rows(x, rows) for x in batches))).values() for rows in halves]
             return tuple(np.concatenate([y[2:] for y in parts]) for parts in zip(*results, strict=True))
 
-        found, expected = list_arrays(self._functions["_adapt"](run_in_halves)(**call)), self.model.run(call)
+        names: dict[str, Any] = {"_np": np}
+        exec(self.adapter, names)  # noqa: S102  (our own code, exactly as it is published)
+        found, expected = list_arrays(names["_adapt"](run_in_halves)(**call)), self.model.run(call)
         return all(_is_close(found[path], y) for path, y in list_arrays(expected).items())
 
-    @cached_property
-    def _functions(self) -> dict[str, Any]:
-        exec(self.adapter, names := {"_np": np})  # noqa: S102  (our own code, exactly as it is published)
-        return names
-
-    def _run_sample(self, own_class: type[nn.Module], module: nn.Module, sample: Sequence[Tensor]) -> list[Tensor]:
+    def _run_sample(self, module: nn.Module, sample: Sequence[Tensor]) -> list[Tensor]:
         tensors = {}
         for layout, real in zip(self.inputs, sample, strict=True):
             x = torch.complex(real[..., 0], real[..., 1]) if layout.is_complex else real.clone()
             tensors[layout.path] = x if layout.axis is None else x.unsqueeze(layout.axis)
         args, kwargs = self.model.unbind(map_arrays(self.call, lambda path, _: tensors[path]))
-        found = list_arrays(own_class.forward(module, *args, **kwargs))
+        found = list_arrays(module(*args, **kwargs))
         outputs = [found[layout.path].reshape(layout.shape) for layout in self.outputs]
         return [torch.stack([y.real, y.imag], -1) if y.is_complex() else y for y in outputs]
 
@@ -162,8 +162,7 @@ class Signature:
 def find_signature(model: TorchModel, calls: Sequence[Arguments]) -> Signature:
     """Find where the samples are in these calls, of which the last has the most arrays. Raises Invalid."""
     # Other weights show what zeros hide, such as a learned first state.
-    trained = [name for name, one in model.module.named_parameters() if one.requires_grad]
-    changed = TorchModel(perturb(model.module, trained, 0.1), model.example)
+    changed = TorchModel(perturb(model.module, list_trainable(model.module), 0.1), model.example)
     candidates = list(_iter_candidates(model, calls[-1]))
     for candidate in candidates:
         with suppress(Exception):  # on a wrong layout, the owner's code may raise anything
@@ -187,12 +186,28 @@ def _iter_candidates(model: TorchModel, call: Arguments) -> Iterator[Signature]:
     if not outputs:
         why = f"the module must return a tensor, or a tuple or dict of tensors, not a {type(result).__name__}"
         raise Invalid(Reason.BAD_SHAPE, why)
+    _require_small_result(outputs)
     first = np.shape(next(iter(inputs.values())))
     # The example tells how many axes count the samples. A linear layer accepts any number of them.
     rank = max(0, len(first) - model.example[0].ndim + 1) if model.example else 1
-    choices = [(first[:rank], (0, 1)), (first[:1], (0, 1)), (first[1:2], (1, 0)), ((), (0,)), ((), ())]
-    for samples, axes in dict.fromkeys(choices):
-        yield Signature(model, call, result, _lay_out(inputs, samples, axes), _lay_out(outputs, samples, axes))
+    leading_axes = Batching(first[:rank], axes=(0, 1))
+    batch_first = Batching(first[:1], axes=(0, 1))
+    time_first = Batching(first[1:2], axes=(1, 0))
+    one_sample_of_a_batch = Batching((), axes=(0,))  # the module also takes batches
+    one_sample_only = Batching((), axes=())
+    for batching in dict.fromkeys([leading_axes, batch_first, time_first, one_sample_of_a_batch, one_sample_only]):
+        yield Signature(model, call, result, _lay_out(inputs, *batching), _lay_out(outputs, *batching))
+
+
+def _require_small_result(outputs: Mapping[Keys, Array]) -> None:
+    remedy = "Pass `call=`, a torch function that returns only what the evaluator needs, such as each token's loss"
+    if len(outputs) > MAX_OUTPUTS:
+        raise Invalid(
+            Reason.BAD_SHAPE, f"the module returns {len(outputs)} tensors, and the limit is {MAX_OUTPUTS}. {remedy}"
+        )
+    if (count := sum(output.size for output in outputs.values())) > MAX_RESULT_ELEMENTS:
+        why = f"one call to the module returns {count:,} numbers, and the limit is {MAX_RESULT_ELEMENTS:,}"
+        raise Invalid(Reason.TOO_EXPENSIVE, f"{why}. {remedy}, or use fewer samples in each call")
 
 
 def _lay_out(arrays: Mapping[Keys, Any], samples: tuple[int, ...], axes: Sequence[int]) -> list[Layout]:
@@ -226,8 +241,11 @@ def _is_close(found: Array, expected: Array) -> bool:
 def _write_structure(result: Any, parts: Iterator[str]) -> str:
     """Return an expression that builds this structure from the expressions of its arrays."""
     if isinstance(result, Mapping):
-        return "{" + ", ".join(f"{key!r}: {_write_structure(one, parts)}" for key, one in result.items()) + "}"
+        items = ", ".join(f"{key!r}: {_write_structure(one, parts)}" for key, one in result.items())
+        return f"_Fields({{{items}}})"
     if isinstance(result, tuple):
-        kind = f'namedtuple("Outputs", {result._fields})' if hasattr(result, "_fields") else ""
+        kind = f"_name_outputs({result._fields})" if hasattr(result, "_fields") else ""
         return f"{kind}({', '.join(_write_structure(one, parts) for one in result)},)"
-    return next(parts) if list_arrays(result) else repr(result)
+    if list_arrays(result):
+        return next(parts)
+    return repr(result) if isinstance(result, int | str | bytes | complex) else "None"  # as for a key-value cache

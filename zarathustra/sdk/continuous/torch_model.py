@@ -9,11 +9,14 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from zarathustra.converters.modules.state import get_float_type
-from zarathustra.converters.torch_utils import copy_module
+from zarathustra.converters.modules.state import copy_for_evaluation, get_float_type
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import to_array
+from zarathustra.files.state_dicts import COMPILED
 from zarathustra.formats.architecture import MAX_INPUTS
 from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.sdk.continuous.call_adapter import _Fields
 
 Arguments = dict[str, Any]  # of one call, by the names of the parameters of `forward`
 Keys = tuple[str | int, ...]  # the path to an array in nested tuples and dictionaries
@@ -23,11 +26,11 @@ class TorchModel:
     """A copy of a module in evaluation mode. Inputs get the types of the `example`'s arrays, or keep their kind."""
 
     def __init__(self, module: nn.Module, example: object = None) -> None:
-        self.module = copy_module(module).cpu()
-        self.module.eval()
+        self.source = module  # it never runs here, so it has no caches from the trial
+        self.module = copy_for_evaluation(module)
         arrays = list_arrays(tuple(example) if isinstance(example, list) else example)
         self.example = tuple(map(to_array, arrays.values()))
-        self.names = _list_parameters(module)
+        self.names = _list_parameters(self.module)
         self.is_double = get_float_type(module) == torch.float64
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
@@ -60,10 +63,48 @@ class TorchModel:
         return [call[name] for name in first], {name: value for name, value in call.items() if name not in first}
 
 
+def apply_call(module: nn.Module, call: Callable[..., Any] | str | None) -> nn.Module:
+    """Return the module that the evaluator calls. `call` is a function of the module and its inputs, or a method."""
+    if call is None:
+        return module
+    module = getattr(module, COMPILED, module)
+    function = getattr(module, call, None) if isinstance(call, str) else call
+    if inspect.ismethod(function) and function.__self__ is module:
+        return replace_forward(module, function.__func__)
+    if not callable(function) or isinstance(getattr(function, "__self__", function), nn.Module):
+        why = (
+            "`call` must be one of the module's own methods, or a function such as `lambda model, x: model.encoder(x)`"
+        )
+        raise Invalid(Reason.BAD_ARGUMENT, why)
+    return replace_forward(module, function)
+
+
+def replace_forward(module: nn.Module, function: Callable[..., Any]) -> nn.Module:
+    """Return a view of a module that computes `function(module, *inputs)`.
+
+    A wrapper would add a prefix to every name in the state dict, so the view is an instance of a subclass instead.
+    """
+    own_class = type(module)
+
+    def forward(self: nn.Module, /, *args: Any, **kwargs: Any) -> Any:
+        return function(_view_as(self, own_class), *args, **kwargs)
+
+    vars(forward)["__signature__"] = inspect.signature(function)
+    # Without `__call__`, the module's hooks would run around the function too.
+    return _view_as(module, type(own_class.__name__, (own_class,), {"forward": forward, "__call__": forward}))
+
+
+def _view_as(module: nn.Module, kind: type[nn.Module]) -> nn.Module:
+    view = object.__new__(kind)
+    object.__setattr__(view, "__dict__", vars(module))
+    return view
+
+
 def map_arrays(value: Any, function: Callable[[Keys, Any], Any], path: Keys = ()) -> Any:
     """Replace each array in nested tuples and dictionaries. A float or a list is an array, unless it holds tensors."""
     if isinstance(value, Mapping):
-        return {key: map_arrays(one, function, (*path, key)) for key, one in value.items()}
+        mapped = {key: map_arrays(one, function, (*path, key)) for key, one in value.items()}
+        return mapped if type(value) is dict else _Fields(mapped)
     if isinstance(value, tuple) or (isinstance(value, list) and value and isinstance(value[0], Tensor | tuple)):
         items = [map_arrays(one, function, (*path, number)) for number, one in enumerate(value)]
         return value._make(items) if hasattr(value, "_make") else tuple(items)

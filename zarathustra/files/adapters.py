@@ -1,0 +1,99 @@
+"""Reads the settings and tensor names of peft's adapters, without importing peft."""
+
+import json
+import os
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES
+from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.tensor_file import read_metadata
+
+MODEL_NAME: Final = "base_model_name_or_path"
+INITIALIZATION: Final = "init_lora_weights"
+PLAIN_INITIALIZATIONS: Final = (True, False, "gaussian", "eva", "orthogonal")  # others, such as PiSSA, change the base
+# Contributors may change these settings. Any other one may change the outputs without changing a tensor's shape.
+FREE_SETTINGS: Final = (
+    *(MODEL_NAME, "revision", "auto_mapping", "peft_version", "task_type", "runtime_config"),  # labels
+    *("inference_mode", "lora_dropout", "rank_dropout", "module_dropout", "init_weights", "eva_config"),  # training
+    # These show in the names and shapes of the tensors, and have several spellings.
+    *(
+        "target_modules",
+        "exclude_modules",
+        "modules_to_save",
+        "layers_to_transform",
+        "layers_pattern",
+        "fan_in_fan_out",
+    ),
+)
+# How `save_pretrained` renames the tensors of a state dict, in this order.
+RENAMINGS: Final = (
+    (r"^prompt_encoder\.default\.embedding\.weight$", "prompt_embeddings"),
+    (r"(\.modules_to_save)?\.default\b", ""),
+    (r"(?<=lora_magnitude_vector)\.weight$", ""),
+)
+
+
+def describe_adapter(module: Any) -> bytes:
+    """Return the `adapter_config.json` of a peft model without local paths, or b"" for any other module."""
+    configs = getattr(module, "peft_config", None)
+    if not isinstance(configs, Mapping) or "default" not in configs:
+        return b""
+    settings = configs["default"].to_dict() | {"inference_mode": False}
+    if (name := settings.get(MODEL_NAME)) and (os.path.exists(name) or os.path.isabs(name)):
+        settings[MODEL_NAME] = None
+    return json.dumps(settings, default=_encode_setting, indent=1, sort_keys=True).encode()
+
+
+def _encode_setting(value: object) -> object:
+    return sorted(value) if isinstance(value, set) else str(value)
+
+
+def restore_adapter_names(found: Mapping[str, Any], names: Iterable[str]) -> dict[str, Any]:
+    """Return the tensors of a file that peft saved under the `names` of the model's state dict."""
+    full = {_to_saved_name(name): name for name in names if name not in found}
+    return {full.get(name, name): tensor for name, tensor in found.items()}
+
+
+def _to_saved_name(name: str) -> str:
+    for pattern, replacement in RENAMINGS:
+        name = re.sub(pattern, replacement, name)
+    return name
+
+
+def require_same_settings(config: bytes, base: bytes) -> None:
+    """Raise Invalid if an adapter has other settings than the one that a project's base records."""
+    if config and base:
+        compare_settings(config, read_metadata(base).get(ADAPTER_CONFIG, "").encode())
+
+
+def compare_settings(config: bytes, published: bytes) -> None:
+    """Raise Invalid if two `adapter_config.json` files give the same tensors different meanings."""
+    if not published:
+        return
+    found, wanted = _parse_settings(config), _parse_settings(published)
+    for key in sorted(found.keys() | wanted.keys()):
+        own, other = found.get(key), wanted.get(key)
+        # Another version of peft has other keys. Those count only if they switch a feature on.
+        counts = (key in found and key in wanted) or own is True or other is True
+        if counts and (own or None) != (other or None):
+            why = f"the adapter has {key!a:.64}: {own!a:.64}, but the project has {other!a:.64}"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}. Train with `peft.PeftConfig.from_pretrained(project_folder)`")
+
+
+def _parse_settings(config: bytes) -> dict[str, object]:
+    try:
+        settings = parse_object(config, max_bytes=LINKED_FILES[ADAPTER_CONFIG])
+    except Invalid as error:
+        raise Invalid(error.reason, f"{ADAPTER_CONFIG}: {error.message}", **error.details) from error
+    if settings.get(INITIALIZATION) in PLAIN_INITIALIZATIONS:
+        settings[INITIALIZATION] = "plain"
+    # peft writes a set of module names in any order.
+    return {
+        key: sorted(value, key=str) if key.endswith("_modules") and isinstance(value, list) else value
+        for key, value in settings.items()
+        if key not in FREE_SETTINGS
+    }

@@ -325,8 +325,13 @@ class Scorer:
 
         code, is_bit_exact = self._get_evaluator_runner(declared), worker is self._worker
         link = process.link if declared.calls >= MANY_CALLS else None
+        # A round's time includes the model's, and a large model may spend the round's share of the job's limit.
+        is_large = self._engines[job.architecture].is_large
+        seconds = self._score_seconds * LARGE_TIMES / job.rounds if is_large else 0.0
         try:
-            return await code.score(job, declared, call_model, is_bit_exact=is_bit_exact, rounds=rounds, worker=link)
+            return await code.score(
+                job, declared, call_model, is_bit_exact=is_bit_exact, rounds=rounds, worker=link, model_seconds=seconds
+            )
         except WorkerDied as death:  # the thread that forwards the calls cannot wait for the signal
             raise WorkerDied(await process.wait_for_signal()) from death
 

@@ -15,6 +15,7 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics
 from zarathustra.bus.kafka.batches import skip_unreadable_batches
 from zarathustra.bus.kafka.connection import build_options, kafka_errors, start_client, stop_client
+from zarathustra.bus.kafka.continuity import ContinuityCheck
 from zarathustra.bus.kafka.membership import Membership
 from zarathustra.bus.kafka.records import pack_records
 from zarathustra.bus.port import RevokeCallback
@@ -24,6 +25,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.telemetry.log import get_logger
 
 COMMIT_TIMEOUT_S: Final = 10.0  # aiokafka would retry forever and block shutdown
+NO_GENERATION: Final = -1  # of a consumer that its group has rejected
 MAX_REQUEST_BYTES: Final = 1_048_576  # Kafka's default; dead-letter topics accept as much
 # A topic's `max.message.bytes` also limits batches. A request holds one batch per partition, and Azure Event Hubs
 # closes the connection at 1,046,528 bytes, so a larger request would be retried forever.
@@ -136,6 +138,7 @@ class KafkaConsumer:
         self._instance_id = instance_id
         self._session_timeout_ms = session_timeout_ms
         self._membership = Membership()
+        self._continuity = ContinuityCheck()
         self._consumer: Any = None
 
     async def __aenter__(self) -> Self:
@@ -196,6 +199,8 @@ class KafkaConsumer:
         with kafka_errors("fetch records"):
             await self._skip_markers()
             batches = await self._consumer.getmany(timeout_ms=int(timeout_s * 1000), max_records=max_records)
+            if self._group is None:
+                batches = self._continuity.filter(self._consumer, batches)
         # Nothing may fail after this point, because the client would not deliver these records again.
         return self._membership.take(batches)
 
@@ -221,6 +226,9 @@ class KafkaConsumer:
     async def commit(self, offsets: Mapping[Partition, int]) -> None:
         if not offsets.keys() <= self._membership.owned:
             raise Retry(Reason.BUS_UNREACHABLE, "commit offsets", error="partition has left")
+        if self._group is not None and self._consumer._coordinator.generation == NO_GENERATION:
+            # An empty group accepts anybody's commit. After a loss of data, these offsets would skip new records.
+            raise Retry(Reason.BUS_UNREACHABLE, "commit offsets", error="the broker does not know this member")
         with kafka_errors("commit offsets"):
             async with asyncio.timeout(COMMIT_TIMEOUT_S):
                 await self._consumer.commit({TopicPartition(*part): offset for part, offset in offsets.items()})

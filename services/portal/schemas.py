@@ -76,6 +76,7 @@ class About:
     counts_best: Annotated[bool, Meta(description="Whether an account's best public score counts by default.")] = False
     released_by: Annotated[str, Meta(description="The URL of a relayer that has the test set, or empty.")] = ""
     host_grades: Annotated[bool, Meta(description="Whether a class's host can read the entries that count.")] = False
+    predecessor: Annotated[int | None, Meta(description="The project that this one claims to continue.")] = None
 
 
 @dataclass(frozen=True)
@@ -431,7 +432,7 @@ class Project:
     ] = "0"
     paid: Annotated[Amount, Meta(description="The total of rewards paid so far.")] = "0"
     reward: Annotated[Amount, Meta(description="What a perfect entry earns if it is submitted now.")] = "0"
-    winners: Annotated[int, Meta(description="How many more rewards the project can pay.")] = 0
+    winners: Annotated[int, Meta(description="How many more rewards the project can pay at most.")] = 0
     obstacle: Annotated[str, Meta(description="Why a new entry cannot win; empty if it can.")] = ""
     score_to_beat: Annotated[
         Score | None, Meta(description="The champion's score plus the minimum gain; null in a competition.")
@@ -452,6 +453,8 @@ class Project:
     updated_at: Annotated[datetime | None, Meta(description="The latest announcement or edit.")] = None
     champion_value: Annotated[float | None, Meta(description="`champion_score` in the metric's own unit.")] = None
     value_to_beat: Annotated[float | None, Meta(description="`score_to_beat` in the metric's own unit.")] = None
+    lacks_funds: Annotated[bool, Meta(description="Whether a continuous project waits for a top-up.")] = False
+    has_reached_goal: Annotated[bool, Meta(description="Whether the champion is as good as the goal.")] = False
 
     @property
     def best_reward(self) -> str:

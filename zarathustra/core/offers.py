@@ -107,4 +107,4 @@ class Offer:
 
 def build_successor_command(project_id: int) -> str:
     """Return the command that starts a new continuous project from this one's champion."""
-    return f"zarathustra project init FOLDER --after {project_id} --goal VALUE"
+    return f"zarathustra project init FOLDER --after {project_id} --module FILE:CLASS --evaluator FILE --goal VALUE"

@@ -66,7 +66,8 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "unless `CUDA` is set.",
     "too_large": "The project's engine is `float32-large` or `exact-large`, which this evaluator service has not "
     "enabled. The operator abstains unless `LARGE` is set.",
-    "sandbox_unavailable": "The evaluator service cannot sandbox its worker. See the message and the service's README.",
+    "sandbox_unavailable": "This machine cannot run the sandbox, which needs Linux. `project check` and "
+    "`submission dry-run` can do without it, with --trust-owner. Operators: see the evaluator service's README.",
     "unparsable": "The record does not match its topic's schema.",
     "unknown_type": "The record's `type` header is not a message type of its topic.",
     "earlier_record_waits": "An earlier record with the same key has to be retried first.",
@@ -108,7 +109,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "not_scheduled": "The timelock has no such pending operation. List them with `zarathustra admin operations`.",
     "too_early": "The timelock's delay has not passed yet. Try again at the time shown.",
     "low_balance": "The account has too little ETH, or too little of the project's token. Nothing was sent. Add funds "
-    "and try again.",
+    "and try again. On a private network, ask its administrator for play money from `zarathustra network admit`.",
     "no_reward": "The project cannot pay another winner. Nothing was sent. Choose another project, or wait until "
     "this one has more funds.",
     "not_approved": "The token accepted the approval but did not grant the allowance, so it cannot be used.",

@@ -316,7 +316,7 @@ class Reason(Enum):
     NEW_CHAMPION = _chain(
         "new_champion",
         "the champion has changed",
-        "A model that is clearly worse than the current champion loses its bond, even if it beats an earlier one.",
+        "Operators compare a model with the current champion, not with the one that it was trained against.",
     )
     NO_REWARD = _chain(
         "no_reward",

@@ -5,7 +5,8 @@ import re
 from contextlib import suppress
 from typing import Final
 
-_CODING: Final = re.compile(r"[ \t\f]*#.*?coding[:=][ \t]*([-\w.]+)", re.ASCII)  # PEP 263
+# The website checks the text that it shows, in which a form feed is escaped.
+_CODING: Final = re.compile(r"(?:[ \t\f]|\\x0c)*#.*?coding[:=][ \t]*([-\w.]+)", re.ASCII)  # PEP 263
 _KEYWORD: Final = r"(?:pass(?:word|wd|phrase)|pwd|secret|credentials?|mnemonic|(?:api|access|private|secret)[ _-]?key)"
 _ASSIGNMENT: Final = r"""["']?\]?(?:: ?str)?\s{0,9}(?:[:=,(]|\sis\s)\s{0,9}"""
 _RANDOM_WORD: Final = r"(?=[\w+/-]{0,99}\d)(?=[\w+/-]{0,99}[a-z])[\w+/-]{16}"

@@ -22,6 +22,7 @@ from services.portal.projection.reads.leaderboard import count_entrants, read_us
 from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import read_revoked
+from services.portal.projection.reads.successors import list_related
 from services.portal.projection.reads.updates import list_updates
 from services.portal.schemas import Project, Submission, Terms
 from services.portal.sources import read_sources
@@ -30,6 +31,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata_changes import TERMS_STAY
+from zarathustra.formats.source_checks import check_encoding
 from zarathustra.runtime.denylist import DenylistFile
 
 PODIUM: Final = Part(limit=3)
@@ -62,6 +64,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     champions = await queries.list_champions(connection, project.project_id)
     model = (await read_usages(connection, project, champions[-1:])).get(project.champion_index or 0)
     revoked = await read_revoked(connection, project.project_id)
+    sources = {} if project.competition else await read_sources(connection, project, denylist)
     size = model.size if model else form.parameters * SMALLEST_WEIGHT_BYTES if form else 0
     return {
         "project": project,
@@ -70,7 +73,9 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "model": model,
         "updates": (await list_updates(connection, project, Part())).items,
         "write_up": await read_write_up(connection, project, denylist),
-        "sources": {} if project.competition else await read_sources(connection, project, denylist),
+        "sources": sources,
+        "source_warnings": [warning for name, text in sources.items() for warning in check_encoding(name, text)],
+        "related": [] if project.competition else await list_related(connection, project),
         "is_exportable": size <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),

@@ -10,6 +10,7 @@ from msgspec import Meta
 
 from services.portal.projection.competitions import to_date
 from services.portal.projection.duties import build_state
+from services.portal.projection.views import build_offer
 from services.portal.schemas import (
     Account,
     Amount,
@@ -27,6 +28,7 @@ from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import Phase, is_claim_running_out
 from zarathustra.core.competition.duties import Duty, Role, Step, list_duties
 from zarathustra.core.events import TaskOpened
+from zarathustra.core.formatting import amounts
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
@@ -52,6 +54,7 @@ class ActionKind(StrEnum):
     SETTLE = "SETTLE"
     REFUND = "REFUND"
     RELEASE_TEST_SET = "RELEASE_TEST_SET"
+    TOP_UP = "TOP_UP"
     CLOSE = "CLOSE"
     WITHDRAW_ESCROW = "WITHDRAW_ESCROW"
     WITHDRAW = "WITHDRAW"
@@ -260,12 +263,24 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
         return [action] if escrow else []
     if competition and competition.is_sealed and (duties := list_duties(build_state(project, now=now), Role.OWNER)):
         return [_build_release_action(project, competition, duty) for duty in duties if project.expects_release]
+    if project.lacks_funds:
+        return [_build_top_up_action(project)]
     if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
         text = "Nothing more can be won. Close the project to get the rest of your escrow back."
         is_due = project.status == ProjectStatus.OPEN.name or not pending
         command = f"zarathustra project close {number}"
         return [_build_action(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))]
     return []
+
+
+def _build_top_up_action(project: Project) -> Action:
+    address, unit = parse_address(project.token), project.unit
+    token = amounts.Token(address, unit.symbol, unit.decimals) if unit else amounts.Token(address)
+    command = build_offer(project, None).build_top_up_command(
+        project.project_id, amounts.ETH if address == ZERO_ADDRESS else token
+    )
+    text = f"The project takes no submissions, because {project.obstacle}. A top-up continues it."
+    return _build_action(ActionKind.TOP_UP, project, text, command)
 
 
 def _build_release_action(project: Project, competition: Competition, duty: Duty) -> Action:

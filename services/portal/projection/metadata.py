@@ -24,6 +24,7 @@ def build_about(found: Metadata) -> About:
         release_key=found.release_key,
         released_by=found.released_by,
         host_grades=found.host_grades,
+        predecessor=found.predecessor,
         counts_best=found.counts_best,
         announcement_cid=found.announcement_cid,
     )

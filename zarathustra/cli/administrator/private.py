@@ -78,9 +78,9 @@ def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: 
 @click.option("--operator", "as_operator", is_flag=True, help="Also let the account register one operator.")
 @json_option
 def admit(folder: Path, address: Address, balance: Wei, as_operator: bool, as_json: bool) -> None:
-    """Let ADDRESS host competitions on the private network in FOLDER, by giving it play money.
+    """Give ADDRESS play money on the private network in FOLDER, to publish projects and to pay bonds.
 
-    Run it again to top the account up. Entrants need no admission.
+    Run it again to top the account up. Entrants of competitions need no admission.
     """
     private = PrivateFolder(folder)
     private.validate()
@@ -89,7 +89,7 @@ def admit(folder: Path, address: Address, balance: Wei, as_operator: bool, as_js
     work = partial(admit_account, account=address, balance=balance, as_operator=as_operator)
     held = act(load_network(private.network_file), private.load_administrator_key(), work)
     rows = {
-        "admitted": f"{format_address(address)}, as a host{' and an operator' if as_operator else ''}",
+        "admitted": f"{format_address(address)}, as a member{' and an operator' if as_operator else ''}",
         "balance": f"{format_ether(held)} of play money",
     }
     echo_command_result({"account": address, "balance": held, "is_operator": as_operator}, rows, as_json=as_json)

@@ -1,5 +1,7 @@
 """`zarathustra submission dry-run`: score a model locally before paying."""
 
+import sys
+from contextlib import redirect_stdout
 from pathlib import Path
 
 import click
@@ -9,6 +11,7 @@ from zarathustra.cli.contributor.checking import ModelFile, model_argument, prep
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
+from zarathustra.cli.trust import trust_owner_option
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
@@ -27,9 +30,17 @@ from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE
 @click.argument("project_id", type=ID)
 @model_argument
 @click.option("--save", type=NEW_FILE, help="Save the converted entry to this file, to submit it on the website.")
+@trust_owner_option
 @json_option
 @network_option
-def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path | None, as_json: bool) -> None:
+def dry_run(
+    network: Network,
+    project_id: int,
+    parameters: ModelFile,
+    save: Path | None,
+    as_json: bool,
+    trust_owner: bool = False,
+) -> None:
     """Score the file ENTRY against the champion with the operators' code. Nothing is sent or paid.
 
     ENTRY can be any file that `submission submit` accepts.
@@ -40,10 +51,12 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
-    with showing_progress("downloading the project and scoring the file"):
+    with showing_progress("downloading the project and scoring the file"), redirect_stdout(sys.stderr):
         model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
         content = model.content
-        trial = read(network, lambda reader: try_and_place(reader, ProjectId(project_id), content))
+        trial = read(
+            network, lambda reader: try_and_place(reader, ProjectId(project_id), content, trust_owner=trust_owner)
+        )
     if save is not None:
         write_file(save, content)
     document = {
@@ -79,6 +92,7 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
     verdict = "it would be the new champion" if trial.is_promoted else "it would not be promoted"
     rows = {"outcome now": f"{trial.outcome.name}: {verdict}"}
     if trial.outcome not in SCORED:
+        rows |= {"warning": " ".join(trial.warnings)} if trial.warnings else {}
         return {**rows, "reason": f"{trial.reason.code}: {trial.reason.long}"} if trial.reason else rows
     is_public, measure = trial.scored_on is ScoredOn.PUBLIC_ROWS, trial.measure or UNKNOWN_MEASURE
     return {

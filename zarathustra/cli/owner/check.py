@@ -2,16 +2,27 @@
 
 import asyncio
 import shlex
+import sys
 import time
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, redirect_stdout
 from itertools import count
 from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, FOLDER, HASH, echo_json, echo_rows, json_option, optional_network_option, wrap
+from zarathustra.cli.context import (
+    FILE,
+    FOLDER,
+    HASH,
+    echo_json,
+    echo_rows,
+    json_option,
+    optional_network_option,
+    wrap,
+)
 from zarathustra.cli.output import show_progress, showing_progress
+from zarathustra.cli.trust import trust_owner_option
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Seed
 from zarathustra.scoring.jobs import ScoringJob
@@ -33,17 +44,29 @@ test_set_option = click.option(
 @click.argument("folder", type=FOLDER)
 @click.option("--seed", type=HASH, help="Try this seed first, to reproduce a failure that named it.")
 @test_set_option
+@trust_owner_option
 @json_option
 @optional_network_option
-def check(network: Network | None, folder: Path, seed: bytes | None, test_set: Path | None, as_json: bool) -> None:
+def check(
+    network: Network | None,
+    folder: Path,
+    seed: bytes | None,
+    test_set: Path | None,
+    as_json: bool,
+    trust_owner: bool = False,
+) -> None:
     """Check the project in FOLDER as operators and contracts will, and score its baseline. Nothing is uploaded.
 
     Without a network, it checks everything that does not need one and lists the rest.
     """
     first_seed, scorer = None if seed is None else Seed(seed), with_scoring_progress(open_jailed)
-    with showing_progress("reading the project"):
+    with showing_progress("reading the project"), redirect_stdout(sys.stderr):  # unsandboxed code may print
         project = load_project(folder, test_set)
-        report = asyncio.run(run_checks(project, network, seed=first_seed, open_scorer=scorer, progress=show_progress))
+        report = asyncio.run(
+            run_checks(
+                project, network, seed=first_seed, open_scorer=scorer, progress=show_progress, trust_owner=trust_owner
+            )
+        )
     if as_json:
         echo_json(report.to_dict())
         return

@@ -207,7 +207,10 @@ class MetricType(click.Choice[str]):
     help="Let entrants train only the weights of one small network. By default, any model can enter.",
 )
 @click.option(
-    "--after", type=ID, metavar="PROJECT_ID", help="Start the next round of this competition with new --data."
+    "--after",
+    type=ID,
+    metavar="PROJECT_ID",
+    help="With --module, start from this project's champion. With new --data, start this competition's next round.",
 )
 @click.option("--classes", "has_classes", is_flag=True, help="Treat a numeric target as class labels.")
 @click.option("--drop", "dropped", multiple=True, metavar="COLUMN", help="Leave out a column. Can be repeated.")
@@ -293,9 +296,12 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
     is_competition = bool(given.keys() & {"holdout", "after", "predictions"})
     for_predictions = [name for name in PredictionKind.options if name not in INHERITED_OPTIONS]
     for_models = ["after", *(name for name in INHERITED_OPTIONS if name not in PredictionKind.options)]
+    is_successor = "after" in given
     if has_module := "module" in given:
         given = {name: value for name, value in given.items() if name not in SHARED_OPTIONS}
     rules = (
+        (not has_data, ("after",), "needs your --module and --evaluator, or for a competition new --data"),
+        (is_successor, ("weights",), "cannot be combined with --after, which starts from the champion"),
         (not has_module, MODULE_OPTIONS, "needs --module, such as model.py:Net"),
         (has_module, [name for name in given if name not in MODULE_OPTIONS], "cannot be combined with --module"),
         (has_data, ("module",), "cannot be combined with --data: the evaluator generates the test data"),
@@ -304,7 +310,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
         (not has_data, ("predictions",), "needs --data, a table or a folder of files"),
         ("predictions" in given, for_models, "cannot be combined with --predictions, which takes no models"),
         ("solution" in given, ("holdout", "dropped"), "cannot be combined with --solution, where you split the data"),
-        (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),
+        (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout"), "needs --data"),
         (has_data, ("architecture", "has_code"), "cannot be combined with --data, which generates both"),
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
         (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),

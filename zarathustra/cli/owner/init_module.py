@@ -15,7 +15,7 @@ from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft,
 from zarathustra.sdk.network.config import Network
 
 MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration")
-SHARED_OPTIONS: Final = ("metric", "licence")
+SHARED_OPTIONS: Final = ("metric", "licence", "after")
 
 
 def module_options(command: Callable[..., None]) -> Callable[..., None]:

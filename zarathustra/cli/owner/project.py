@@ -1,7 +1,7 @@
 """The `zarathustra project` command group, with `show`, `list` and `watch`."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -39,8 +39,10 @@ from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, 
 
 if TYPE_CHECKING:
     from zarathustra.formats.measures import Measure
+    from zarathustra.sdk.projects.availability import Availability
 
 NO_VALUE: Final = "-"
+OWNER_COMMAND: Final = "owner can run"
 MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fits the terminal
 
 
@@ -106,7 +108,8 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     for warning in filter(None, warnings):
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
-        echo_json(add_values({**vars(found), "claims": claims, "luck": luck or None}, measure))
+        document = read(network, lambda reader: _fetch_document(reader, found))
+        echo_json(add_values({**document, "claims": claims, "luck": luck or None}, measure))
     elif found.competition:
         _show_competition(network, found, found.competition, measure, claims, luck)
     else:
@@ -116,6 +119,21 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         click.echo()
         names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
         echo_table(names, [_describe_submission(one, measure) for one in found.submissions])
+
+
+async def _fetch_availability(reader: Reader, project_id: ProjectId, measure: "Measure") -> "Availability":
+    from zarathustra.sdk.projects.availability import fetch_availability  # loads numpy
+
+    return await fetch_availability(reader, project_id, measure)
+
+
+async def _fetch_document(reader: Reader, found: Listing) -> dict[str, object]:
+    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+
+    if found.competition:
+        return vars(found)
+    measure = await fetch_measure(reader, found.project_id)
+    return vars(found) | (await _fetch_availability(reader, found.project_id, measure)).to_dict()
 
 
 def _show_competition(
@@ -141,19 +159,22 @@ def _show_competition(
 @network_option
 def list_command(network: Network, limit: int, as_json: bool) -> None:
     """List the latest projects."""
+
+    async def fetch_all(reader: Reader, fetch: Callable[[Reader, Listing], Awaitable[Any]]) -> list[Any]:
+        return await asyncio.gather(*(fetch(reader, found) for found in await list_projects(reader, limit=limit)))
+
     if as_json:
-        echo_json(read(network, lambda reader: list_projects(reader, limit=limit)))
+        echo_json(read(network, partial(fetch_all, fetch=_fetch_document)))
         return
-
-    async def fetch_rows(reader: Reader) -> list[tuple[Any, ...]]:
-        return await asyncio.gather(*(_fetch_row(reader, one) for one in await list_projects(reader, limit=limit)))
-
-    names, rows = ("id", "title", "status", "champion", "reward up to", "entries"), read(network, fetch_rows)
+    noted_rows = read(network, partial(fetch_all, fetch=_fetch_row))
+    names, rows = ("id", "title", "status", "champion", "reward up to", "entries"), [row for row, _ in noted_rows]
     widths = [max(len(str(value)) for value in column) + 2 for column in zip(names, *rows, strict=True)]
     room = max(MIN_TITLE, WIDTH - sum(widths) + widths[1])
     echo_table(
         names, [(one, title if len(title) <= room else f"{title[: room - 1]}…", *rest) for one, title, *rest in rows]
     )
+    if notes := [wrap(f"project {row[0]}: {note}", indent=0) for row, note in noted_rows if note]:
+        click.echo("\n" + "\n".join(notes))
 
 
 @project.command()
@@ -169,10 +190,18 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
     ends |= {ProjectStatus.OPEN} if until_open else set()
 
-    async def follow_project(reader: Reader) -> tuple[Project, Competition]:
-        async def fetch_state() -> tuple[Project, Competition]:
-            project = ProjectId(project_id)
-            return await reader.market.fetch_project(project), await reader.holdout.fetch_competition(project)
+    async def follow_project(reader: Reader) -> tuple[Project, Competition, "Availability | None"]:
+        async def fetch_state() -> tuple[Project, Competition, "Availability | None"]:
+            number = ProjectId(project_id)
+            found, competition = (
+                await reader.market.fetch_project(number),
+                await reader.holdout.fetch_competition(number),
+            )
+            return (
+                found,
+                competition,
+                None if competition.deadline else await _fetch_availability(reader, number, measure),
+            )
 
         measure = await fetch_measure(reader, ProjectId(project_id))
         return await follow(
@@ -183,13 +212,14 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
             as_json=as_json,
         )
 
-    found, competition = read(network, follow_project)
+    found, competition, availability = read(network, follow_project)
     if competition.phase is Phase.WON and (
         luck := read(network, partial(_fetch_luck, project_id=ProjectId(project_id)))
     ):
         click.echo(wrap(luck, indent=0), err=as_json)
     if as_json:
-        echo_json({"project_id": project_id, "status": found.status, "champion_index": found.champion_index})
+        document = {"project_id": project_id, "status": found.status, "champion_index": found.champion_index}
+        echo_json(document | (availability.to_dict() if availability else {}))
 
 
 async def _fetch_luck(reader: Reader, project_id: ProjectId) -> str:
@@ -199,17 +229,27 @@ async def _fetch_luck(reader: Reader, project_id: ProjectId) -> str:
     return await describe_luck(reader, project_id, await fetch_measure(reader, project_id))
 
 
-def _describe_change(found: Project, competition: Competition, measure: "Measure") -> str:
-    if competition.deadline:
+def _describe_change(
+    found: Project, competition: Competition, availability: "Availability | None", measure: "Measure"
+) -> str:
+    if availability is None:
         claims = f", {competition.claims} claims" if found.params.max_reward else ""
         return f"{found.status.name}, {describe_progress(found, competition)}{claims}"
     champion = f"champion {found.champion_index} with {_format_champion(found, measure)}"
-    return f"{found.status.name}, {champion}, {found.submission_count - 1} submissions"
+    lines = [f"{availability.state}, {champion}, {found.submission_count - 1} submissions"]
+    if availability.note and found.status is not ProjectStatus.BASELINE:
+        lines.append(availability.note)
+    if availability.command:
+        lines.append(f"the owner can continue with `{availability.command}`")
+    return "\n  ".join(lines)
 
 
 def _echo_project(found: Listing, details: Mapping[str, object]) -> None:
     rows = _describe(found, details)
-    echo_rows({label: wrap(str(value), indent=max(map(len, rows)) + 2) for label, value in rows.items()})
+    indent = max(map(len, rows)) + 2
+    echo_rows(
+        rows | {label: wrap(str(value), indent=indent) for label, value in rows.items() if label != OWNER_COMMAND}
+    )
 
 
 def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object]:
@@ -225,7 +265,6 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
         **rows,
         "pool left": found.format_amount(project.pool_free),
         "budget left": found.format_amount(project.budget_free),
-        **({} if found.covered is None or found.competition else {"enough for": f"{found.covered} more submissions"}),
         "bond / fee": f"{found.format_amount(params.bond)} / {found.format_amount(params.fee)}",
         "architecture": params.architecture_cid,
         "evaluator": params.evaluator_cid,
@@ -243,17 +282,19 @@ def _describe_updates(found: Listing) -> dict[str, str]:
 
 
 async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure") -> dict[str, str]:
-    from zarathustra.sdk.projects.quotes import fetch_best_offer  # loads numpy
-
     project, params = found.project, found.project.params
-    offer = await fetch_best_offer(reader, found.project_id, measure)
+    availability = await _fetch_availability(reader, found.project_id, measure)
+    offer = availability.offer
     reward = f"up to {found.format_amount(offer.reward)} ({params.reward_rule.name})"
     is_public = measure.data_cid is not None and found.gate is None
     return {
+        "status": f"{availability.state}: {availability.note}" if availability.note else availability.state,
+        **({OWNER_COMMAND: availability.command} if availability.command else {}),
         **({"test data": "public rows: contributors can download them, and may overfit"} if is_public else {}),
         "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
         "reward": f"none now: {offer.obstacle}" if offer.obstacle else reward,
         **_describe_goal(found, measure, can_pay=not offer.obstacle),
+        **({"enough for": f"up to {offer.winners:,} more wins"} if offer.winners else {}),
         "gain needed": measure.format_gain(params.min_gain, _get_champion_score(project)),
         "rounds": str(params.rounds),
     }
@@ -291,13 +332,14 @@ async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
     return rows
 
 
-async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:
-    from zarathustra.sdk.projects.quotes import fetch_best_offer
+async def _fetch_row(reader: Reader, found: Listing) -> tuple[tuple[Any, ...], str]:
+    """Return a project's row in the list, and a note for below the table."""
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
     project, measure = found.project, await fetch_measure(reader, found.project_id)
     title = found.metadata.title if found.metadata else NO_VALUE
     status, score, reward = project.status.name, _format_champion(project, measure), project.params.max_reward
+    note = ""
     if found.competition:
         from zarathustra.cli.owner.competition_view import format_best_score
 
@@ -305,8 +347,10 @@ async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:
         status = "RANKED" if is_ranked else found.competition.phase.name
         score = format_best_score(found, measure)
     elif project.status is not ProjectStatus.BASELINE:
-        reward = (await fetch_best_offer(reader, found.project_id, measure)).reward
-    return found.project_id, title, status, score, found.format_amount(reward), found.entries
+        availability = await _fetch_availability(reader, found.project_id, measure)
+        status, reward = availability.state, availability.offer.reward
+        note = "" if project.status in (ProjectStatus.CLOSED, ProjectStatus.CANCELLED) else availability.note
+    return (found.project_id, title, status, score, found.format_amount(reward), found.entries), note
 
 
 def _describe_submission(entry: Entry, measure: "Measure") -> tuple[object, ...]:

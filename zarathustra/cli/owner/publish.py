@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Final
 
@@ -103,7 +104,10 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     costs.document = steps.document
     _show_costs(costs, project, quote.gas_cost)
     if not payment.is_begun:
-        with showing_progress("scoring the baseline, locally"):
+        with (
+            showing_progress("scoring the baseline, locally"),
+            redirect_stdout(sys.stderr),
+        ):  # unsandboxed code may print
             missing = read(
                 network,
                 lambda reader: validate_unpaid(
@@ -145,6 +149,8 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
         for name, text in describe_competition(project, estimate).items():
             steps.add(name, wrap(text, indent=INDENT))
         steps.note(deadline=terms.deadline, guaranteed=terms.guaranteed, bond=terms.bond, min_gain=terms.min_gain)
+    if project.sources:
+        steps.add("public source", wrap(project.describe_sources(), indent=INDENT), sources=list(project.sources))
     for warning in project.warnings:
         steps.add("warning", wrap(warning, indent=INDENT))
     steps.note(pool=terms.pool, warnings=project.warnings)

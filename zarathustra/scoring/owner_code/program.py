@@ -7,7 +7,8 @@ response as untrusted. Error messages raised here end up in evaluation reports.
 import sys
 import threading
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from fractions import Fraction
 from functools import cache, partial
 from types import CodeType, ModuleType
@@ -37,6 +38,7 @@ FILE_NAME = "evaluator.py"
 _GLOBAL_STATE = threading.RLock()  # all threads share the generators and modules that a round replaces
 
 Model = Callable[..., Array | tuple[Array, ...]]
+Exchange = Callable[[bytes], bytes]  # CALL in, OUTPUT or REFUSAL out
 
 
 class ModelRefusedError(BaseException):
@@ -45,14 +47,22 @@ class ModelRefusedError(BaseException):
 
 def serve(descriptor: int) -> None:
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
-    job = parse_round_job(read_answer(descriptor))
+    write_answer(descriptor, respond(parse_round_job(read_answer(descriptor)), partial(_exchange, descriptor)))
+
+
+def respond(job: RoundJob, exchange: Exchange) -> bytes:
+    """Run a job, and return the message with its result or failure. `exchange` delivers its calls to the model."""
     try:
-        official = measure(_execute(job, partial(call_model, descriptor, job, False)), job)
-        noisy = official.score if job.deal else run_noisy(job, partial(call_model, descriptor, job, True))
-        body = encode_result(official, noisy)
+        official = measure(_execute(job, partial(_call_model, exchange, job, False)), job)
+        noisy = official.score if job.deal else run_noisy(job, partial(_call_model, exchange, job, True))
+        return encode_result(official, noisy)
     except BaseException as error:  # noqa: BLE001  (the owner's code may raise anything)
-        body = encode_failure(error)
-    write_answer(descriptor, body)
+        return encode_failure(error)
+
+
+def _exchange(descriptor: int, call: bytes) -> bytes:
+    write_answer(descriptor, call)
+    return read_answer(descriptor)
 
 
 def rehearse() -> None:
@@ -68,10 +78,17 @@ def run(job: RoundJob, model: Model) -> Round:
 
 def call_evaluator(job: RoundJob, model: Model) -> object:
     """Return the raw result of the owner's `evaluate`, and restore this process's random generators and modules."""
+    with restoring_process():
+        return _execute(job, model)
+
+
+@contextmanager
+def restoring_process() -> Iterator[None]:
+    """Undo the changes that a round makes to this process's random generators, warnings and modules."""
     with _GLOBAL_STATE, restoring_randomness(), np.errstate(), warnings.catch_warnings():
         shadowed = sys.modules.get(MODULE_NAME)
         try:
-            return _execute(job, model)
+            yield
         finally:
             sys.modules.pop(MODULE_NAME, None)
             if shadowed is not None:
@@ -173,9 +190,12 @@ def call_model(descriptor: int, job: RoundJob, is_noisy: bool, *inputs: object) 
 
     If there are several outputs, returns a tuple in the architecture's order.
     """
+    return _call_model(partial(_exchange, descriptor), job, is_noisy, *inputs)
+
+
+def _call_model(exchange: Exchange, job: RoundJob, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
     arrays = [_to_array(values, job) for values in inputs]
-    write_answer(descriptor, encode_arrays(bytes([Kind.CALL, is_noisy]), arrays))
-    answer = read_answer(descriptor)
+    answer = exchange(encode_arrays(bytes([Kind.CALL, is_noisy]), arrays))
     if answer[0] != Kind.OUTPUT:
         raise ModelRefusedError(Reason.from_code(answer[1:].decode()).short)
     outputs = parse_arrays(answer, 1)

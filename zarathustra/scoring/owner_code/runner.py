@@ -227,13 +227,9 @@ class Conversation:
         """Return the child's result. Raises Invalid with the reason if it failed, or Retry if a signal killed it."""
         if not self._last:
             raise self._explain_exit(signal_number)
-        return self.read_result(self._last)
-
-    def read_result(self, message: bytes) -> tuple[Round, Micro]:
-        """Parse the evaluator's last message. Raises Invalid with the reason if the round failed."""
-        if message[0] == Kind.RESULT and self._refusal is None:
-            return parse_result(message, self._job)
-        reason, _, detail = message[1:].partition(b"\n") if message[0] == Kind.FAILURE else (b"", b"", b"")
+        if self._last[0] == Kind.RESULT and self._refusal is None:
+            return parse_result(self._last, self._job)
+        reason, _, detail = self._last[1:].partition(b"\n") if self._last[0] == Kind.FAILURE else (b"", b"", b"")
         cause = self._refusal or _find_reason(reason, CODE_REASONS)
         raise Invalid(cause, "run the evaluator", detail=clean_detail(detail))
 

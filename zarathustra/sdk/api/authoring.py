@@ -43,6 +43,7 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     title: str | None = None,
     description: str | None = None,
     licence: str | None = None,
+    after: int | None = None,
     network: Zarathustra | None = None,
 ) -> ContinuousDraft:
     """Write a project that pays for better weights of your torch module, as `project init --module` does.
@@ -70,6 +71,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         title: By default the folder's name.
         description: By default the docstring of the evaluator's file.
         licence: The licence of the models. By default Apache-2.0.
+        after: The number of a project to continue. Its champion is loaded into `module`, and its metric, direction,
+            best value, goal and licence are the defaults.
         network: The network that the project must suit. By default that of the profile in use, if there is one.
 
     Returns:
@@ -78,7 +81,6 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     Raises:
         Invalid: The folder is not empty, the goal is no better than your module, or operators could not reproduce your
             score. The message names the cause.
-        Retry: This machine cannot run the operators' sandbox.
 
     Example:
         print(zarathustra.create_continuous("burgers", trained, torch.zeros(1, 64), "evaluator.py", goal=1e-5, best=0))
@@ -94,6 +96,7 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         duration=duration,
         title=title,
         description=description,
+        after=after,
         licence=licence,
     )
     return run_sync(create_project(Path(folder), module, example, Path(evaluator), options, *_find_network(network)))
@@ -231,7 +234,11 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
 
 
 def check_project(
-    folder: str | PathLike[str], *, test_set: str | PathLike[str] | None = None, network: Zarathustra | None = None
+    folder: str | PathLike[str],
+    *,
+    test_set: str | PathLike[str] | None = None,
+    network: Zarathustra | None = None,
+    trust_owner: bool = False,
 ) -> CheckReport:
     """Check a project as operators and contracts will, and score its baseline, as `project check` does.
 
@@ -240,6 +247,8 @@ def check_project(
         test_set: The hidden test set, if it is no longer next to the folder.
         network: The network to check against. By default that of the profile in use. Without one, the report lists
             what could not be checked.
+        trust_owner: On a machine without a sandbox, run the evaluator in this process. One that `create_continuous`
+            has written on this machine needs no such consent.
 
     Raises:
         Invalid: The project would be rejected. The message names the cause.
@@ -249,7 +258,7 @@ def check_project(
     """
     settings, connect = _find_network(network)
     project = load_project(Path(folder), None if test_set is None else Path(test_set))
-    return run_sync(run_checks(project, settings, connect=connect))
+    return run_sync(run_checks(project, settings, connect=connect, trust_owner=trust_owner))
 
 
 def _find_network(network: Zarathustra | None) -> tuple[Network | None, OpenReader]:

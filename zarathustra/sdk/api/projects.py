@@ -151,18 +151,23 @@ class ProjectHandle:
             checked.check.report(force=force)
         return checked.content
 
-    def dry_run(self, model: Any, *, fitted_on: Any = None, force: bool = False) -> Trial:
+    def dry_run(self, model: Any, *, fitted_on: Any = None, force: bool = False, trust_owner: bool = False) -> Trial:
         """Score a model against the champion on this machine, with the operators' code. It costs nothing.
 
         Until a competition's test set is released, this can only use the training rows. After that, the result's
         `late_place` is the place that the model would have had. `fitted_on` and `force` are as in `submit`.
 
+        On a machine without a sandbox, `trust_owner` runs a Python evaluator in this process, where it can do anything
+        that you can.
+
         Raises:
             Invalid: The model is unsupported or does not fit the project.
-            Retry: The project needs the sandbox, and this machine has none.
+            Retry: The project needs the sandbox, this machine has none, and `trust_owner` is not set.
         """
         content = self._convert_and_check(model, fitted_on, force=force)
-        return self.network.read(lambda reader: try_and_place(reader, self.project_id, content))
+        return self.network.read(
+            lambda reader: try_and_place(reader, self.project_id, content, trust_owner=trust_owner)
+        )
 
     def submit(  # noqa: PLR0913  (one keyword for each option of the command)
         self,
@@ -188,7 +193,8 @@ class ProjectHandle:
         `commit`. If the champion has changed since you pulled the project, both first check that the bond is safe.
 
         If the call is interrupted, repeat it with the same model, or run `zarathustra submission resume`. Neither pays
-        twice. On another machine, repeating it restores the submission, or an entry even after the deadline.
+        twice. On another machine, repeating it restores the submission, even after a competition's
+        deadline.
 
         Args:
             model: The model to enter.
@@ -197,7 +203,8 @@ class ProjectHandle:
             wait: Also wait for the final outcome.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
-                better than a constant or was misread, if `fitted_on` was edited, or if a new champion may cost the bond.
+                better than a constant or was misread, if `fitted_on` was edited, or if a new champion may cost the
+                bond.
             free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
             private: Keep this model's scores off the leaderboards. A class whose host grades it refuses this.
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the

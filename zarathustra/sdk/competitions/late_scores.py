@@ -14,9 +14,9 @@ from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial, try_model
 from zarathustra.sdk.network.client import Reader
 
 
-async def try_and_place(reader: Reader, project_id: ProjectId, model: bytes) -> Trial:
+async def try_and_place(reader: Reader, project_id: ProjectId, model: bytes, *, trust_owner: bool = False) -> Trial:
     """Dry-run a model as `try_model` does, and add its place if it was scored on a released test set."""
-    trial = await try_model(reader, project_id, model)
+    trial = await try_model(reader, project_id, model, trust_owner=trust_owner)
     if trial.scored_on is not ScoredOn.TEST_SET or trial.outcome not in SCORED:
         return trial
     place = await fetch_late_place(reader, project_id, trial.challenger_score, baseline=trial.champion_score)

@@ -14,8 +14,10 @@ from zarathustra.formats import metadata
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.source_checks import check_secrets
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import compute_work
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.evaluator import prepare_evaluator, validate_evaluator
@@ -23,11 +25,13 @@ from zarathustra.sdk.continuous.limits import Plan
 from zarathustra.sdk.continuous.model_source import find_source, read_own_file
 from zarathustra.sdk.continuous.own_code import OwnFile, observe_calls
 from zarathustra.sdk.continuous.signature import find_signature
+from zarathustra.sdk.continuous.successors import inherit_options, load_predecessor
 from zarathustra.sdk.continuous.summary import check_noise, describe_scoring, describe_terms
 from zarathustra.sdk.continuous.terms import fetch_offer, write_terms
 from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.sdk.continuous.trial import score_as_operator
 from zarathustra.sdk.continuous.with_goal import CALL_SECONDS
+from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts
@@ -60,6 +64,9 @@ async def create_project(
     if not isinstance(module, torch.nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(module).__name__}")
     file = read_own_file(evaluator)
+    if options.after is not None:
+        options.progress(f"downloading project {options.after}")
+        options = inherit_options(options, await load_predecessor(module, options.after, network, connect), file)
     validate_evaluator(file, options)
     about = _write_metadata(folder, file, options)
     offer = await fetch_offer(options.reward, options.duration, network, connect)
@@ -75,7 +82,7 @@ async def create_project(
 
     options.progress("scoring it as operators will")
     artefacts = Artefacts.from_spec(spec, converted.weights, base=converted.base)
-    scores, round_seconds = await score_as_operator(artefacts, prepared.trial)
+    scores, round_seconds, is_sandboxed = await score_as_operator(artefacts, prepared.trial)
     baseline, plan = spec.measure.average(scores), prepared.plan
     work = _estimate_work(spec.fixed_architecture, plan, round_seconds)
 
@@ -94,11 +101,18 @@ async def create_project(
         TERMS: write_terms(offer, spec.measure, scores, rounds=plan.effort.rounds, work=work),
     }
     write_folder(folder, {name: content for name, content in files.items() if content})
+    Consent.OWN.record(prepared.source)
+    for name in (metadata.MODEL_SOURCE, PYTHON_EVALUATOR):
+        warnings += check_secrets(name, files[name])
+    if not is_sandboxed:
+        warnings.append(NOT_SANDBOXED)
 
     terms = load_terms(folder, ANY_LIMITS, offer.market.token)
     needed_work = _estimate_work(spec.fixed_architecture, plan.without_spare_calls(), round_seconds)
     spare_cost = terms.currency.format(offer.compute_cost(work) - offer.compute_cost(needed_work))
     notes = describe_scoring(spec, prepared, baseline, spare_cost) | describe_terms(terms, spec, baseline, offer)
+    if options.after is not None:
+        notes = {"follows": f"project {options.after}, whose champion is the baseline"} | notes
     warnings += check_noise(spec.measure, prepared.trial, scores, terms) + _check_network(folder, spec, network)
     return ContinuousDraft(float(prepared.trial.means.mean()), spec.measure.to_value(baseline), notes, warnings)
 
@@ -111,6 +125,7 @@ def _write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions
         "title": options.title or folder.resolve().name,
         "description": "\n\n".join(paragraphs) if options.description is None else options.description,
         "licence": options.licence or LICENCE,
+        **({} if options.after is None else {metadata.PREDECESSOR: options.after}),
     }
     content = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
     metadata.parse_metadata(content)

@@ -24,6 +24,7 @@ class ContinuousOptions:
     goal: float | None = None
     best: float | None = None
     higher_is_better: bool | None = None
+    after: int | None = None
     source: str | None = None
     progress: Callable[[str], None] = lambda _step: None
 

@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -23,6 +23,7 @@ from zarathustra.sdk.continuous.goals import Baseline
 from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound, run_round
 from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.evaluation.preflight import UNFINISHED
+from zarathustra.sdk.evaluation.unsandboxed import has_sandbox, score_unsandboxed
 from zarathustra.sdk.projects.definition import Artefacts
 
 ROUNDING: Final = 1e-4  # two float32 implementations may differ by this share of the baseline's loss
@@ -57,6 +58,14 @@ def get_round_key(seed: Seed, number: int) -> bytes:
     return sub_seed(seed, number)[:16]
 
 
+class OperatorTrial(NamedTuple):
+    """The rounds' scores with the operators' code, and the mean time of a round."""
+
+    scores: Sequence[Micro]
+    round_seconds: float
+    is_sandboxed: bool
+
+
 def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float) -> TorchTrial:
     """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
     seed = Seed(secrets.token_bytes(32))
@@ -72,8 +81,8 @@ def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None,
     return TorchTrial(seed, [first, *others], highest_loss)
 
 
-async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> tuple[Sequence[Micro], float]:
-    """Score the project's files in the sandbox, on the trial's seed. Return the rounds' scores and mean seconds.
+async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> OperatorTrial:
+    """Score the project's files on the trial's seed, in the sandbox if this machine has one.
 
     Raises Invalid if that fails, or if the score differs from the one in torch.
     """
@@ -82,13 +91,16 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> tuple[Se
     started = time.monotonic()
     try:
         async with Scorer() as scorer:
-            scores = (await scorer.score(job)).scores
+            is_sandboxed = await has_sandbox(scorer)
+            scores = (await (scorer.score(job) if is_sandboxed else score_unsandboxed(job))).scores
     except (Invalid, Retry) as error:
         if isinstance(error, Retry) and error.reason not in UNFINISHED:
             raise
         raise _explain_failure(error) from error
     _require_agreement(artefacts, trial, scores)
-    return scores, (time.monotonic() - started) / MIN_ROUNDS
+    # A machine without a sandbox also lacks the operators' fast kernels, so torch's time is the better estimate there.
+    seconds = time.monotonic() - started if is_sandboxed else sum(trial_round.seconds for trial_round in trial.rounds)
+    return OperatorTrial(scores, seconds / MIN_ROUNDS, is_sandboxed)
 
 
 def _explain_failure(error: Invalid | Retry) -> Invalid:

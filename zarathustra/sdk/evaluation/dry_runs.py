@@ -9,7 +9,7 @@ from enum import StrEnum
 from importlib.util import find_spec
 from typing import Final
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.offers import Offer
 from zarathustra.core.outcomes import SCORED, Code, Outcome
@@ -33,6 +33,7 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
+from zarathustra.sdk.evaluation.unsandboxed import NEEDS_TRUST, NOT_SANDBOXED, has_sandbox, score_unsandboxed
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
@@ -85,7 +86,7 @@ class Trial:
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
-        warnings: Sentences on clipped losses, and on why the project cannot pay now.
+        warnings: Sentences on clipped losses, on a missing sandbox, and on why the project cannot pay now.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
     """
 
@@ -110,8 +111,11 @@ class Trial:
     next_step: str = ""
 
     def __repr__(self) -> str:
+        warning = {"warning": " ".join(self.warnings)} if self.warnings else {}
         if self.outcome in FAILURES.values():
-            return format_rows({"outcome": self.outcome.name, "reason": self.reason.long if self.reason else "-"})
+            return format_rows(
+                {"outcome": self.outcome.name, "reason": self.reason.long if self.reason else "-"} | warning
+            )
         is_early, measure = self.outcome is Outcome.NONE, self.measure or UNKNOWN_MEASURE
         rows = {"outcome": "valid; the verdict needs the hidden test set" if is_early else self.outcome.name}
         if measure.entry.is_runnable or not is_early:  # predictions have no score on training rows
@@ -124,7 +128,7 @@ class Trial:
             rows["ranking"] = str(self.late_place)
         if self.drawings:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
-        return format_rows(rows | ({"warning": " ".join(self.warnings)} if self.warnings else {}))
+        return format_rows(rows | warning)
 
     @property
     def miss(self) -> str:
@@ -144,11 +148,11 @@ class Trial:
         return self.outcome is Outcome.IMPROVED
 
 
-async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) -> Trial:
+async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *, trust_owner: bool = False) -> Trial:
     """Dry-run a submission: score the model against the champion locally, as an operator would.
 
     Raises Invalid if the model does not fit the project, Invalid(NO_TORCH) if its engine needs torch, and
-    Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox.
+    Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox for the owner's code, unless `trust_owner` is set.
     """
     project = await reader.market.fetch_project(project_id)
     record = await fetch_champion_record(reader, project_id)
@@ -160,7 +164,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     if artefacts.spec.is_competition:
         trial = await _try_in_competition(reader, project_id, project, artefacts, request)
     else:
-        trial = await _try_against_champion(project, artefacts, request)
+        trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
         record.save_dry_run(compute_cid(parameters), trial.outcome)
         if trial.outcome in SCORED:
             trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
@@ -174,17 +178,26 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     return replace(trial, measure=artefacts.spec.measure, usage=usage)
 
 
-async def _try_against_champion(project: Project, artefacts: Artefacts, request: EvaluateRequest) -> Trial:
+async def _try_against_champion(
+    project: Project, artefacts: Artefacts, request: EvaluateRequest, *, trust_owner: bool
+) -> Trial:
     jobs: list[ScoringJob] = []  # the challenger is scored last
     async with Scorer() as scorer:
+        is_sandboxed = await has_sandbox(scorer)
+        if artefacts.spec.has_python_evaluator and not (is_sandboxed or trust_owner):
+            raise Retry(Reason.SANDBOX_UNAVAILABLE, NEEDS_TRUST)
+        score: Score = scorer.score if is_sandboxed else score_unsandboxed
+        engine = await scorer.start(request.architecture) if is_sandboxed else ""
 
         async def record_job(job: ScoringJob) -> ModelRun:
             jobs.append(job)
-            return await scorer.score(job)
+            return await score(job)
 
-        result, pairs = await repeat_evaluation(record_job, request, await scorer.start(request.architecture))
-        warnings = await describe_clipping(scorer.score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
-    if artefacts.spec.has_python_evaluator:
+        result, pairs = await repeat_evaluation(record_job, request, engine)
+        warnings = await describe_clipping(score, jobs[-1], pairs[-1][1], artefacts.spec) if pairs else ()
+    if not is_sandboxed:
+        warnings = (*warnings, NOT_SANDBOXED)
+    elif artefacts.spec.has_python_evaluator:
         Consent.SANDBOXED.record(request.evaluator)
     level = find_level(request.evaluator) if pairs else None
     trial = build_trial(

@@ -35,8 +35,10 @@ from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_invalid_probes, b
 from zarathustra.sdk.evaluation.rare_data import validate_sampled_data
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
 from zarathustra.sdk.evaluation.soundness import SAME_SCORE, validate_soundness
+from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED, open_unsandboxed
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.terms import MAX_COUNT
 
 MIN_DRAWINGS: Final = 4  # number of seeds to try, each a full evaluation
 MAX_DRAWINGS: Final = 128
@@ -117,7 +119,7 @@ async def run_evaluator_preflight(
     """Run all pre-flight checks: score the initial model on many random seeds, and compare it with untrained models.
 
     `seed` is the first seed to try. An error names its seed, so that the failure can be reproduced. A Python evaluator
-    is also run with other CPU kernels, always in this machine's sandbox.
+    is also run with other CPU kernels in this machine's sandbox, unless `open_scorer` is `open_unsandboxed`.
 
     Raises Invalid with the cause if the initial model cannot be scored, and Invalid(BAD_EVALUATOR) if the evaluator is
     not deterministic or its score does not depend on the model. Raises Invalid(BAD_TERMS) if the terms allow too little
@@ -138,7 +140,10 @@ async def run_evaluator_preflight(
     if not is_slow:
         async with open_scorer() as score:
             _require_deterministic(first, await score(job))
-    if artefacts.spec.has_python_evaluator:
+    if open_scorer is open_unsandboxed:
+        warnings += (NOT_SANDBOXED,)
+        terms = replace(terms, attempt_blocks=MAX_COUNT)  # without their kernels, this is far slower than operators
+    elif artefacts.spec.has_python_evaluator:
         warnings += await _check_portability(job, first, terms.tolerance, artefacts.spec)
     else:
         _require_scores_differ(first, found)

@@ -9,6 +9,7 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.competitions.host.hosting import validate_competition
 from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
 from zarathustra.sdk.evaluation.preflight import (
@@ -19,6 +20,7 @@ from zarathustra.sdk.evaluation.preflight import (
     run_evaluator_preflight,
 )
 from zarathustra.sdk.evaluation.ranking import find_reversal
+from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.publishing.check_report import CheckReport
@@ -42,10 +44,12 @@ async def run_checks(
     connect: OpenReader = open_reader,
     open_scorer: OpenScorer = open_jailed,
     progress: Callable[[str], None] = lambda _step: None,
+    trust_owner: bool = False,
 ) -> CheckReport:
     """Validate a project against a network, and score its baseline on this machine. Raises Invalid with the cause.
 
-    The report lists what could not be checked, such as the contracts' limits if no node responds.
+    The report lists what could not be checked, such as the contracts' limits if no node responds. Without a sandbox,
+    the evaluator runs in this process if the project was created on this machine, or with `trust_owner`.
     """
     progress("asking the network for its limits")
     project, not_checked, block_seconds = await _check_network(project, network, connect)
@@ -55,6 +59,9 @@ async def run_checks(
         scored = await score_baseline(project, block_seconds)
         return CheckReport(project, scored, block_seconds, not_checked)
     tried = await _try_evaluator(project, open_scorer, seed, block_seconds)
+    if tried is Reason.SANDBOX_UNAVAILABLE and (trust_owner or Consent.OWN.is_given(artefacts.evaluator)):
+        progress("scoring the baseline without a sandbox")
+        tried = await _try_evaluator(project, open_unsandboxed, seed, block_seconds)
     progress("checking for memorization")
     recall = measure_memorization(artefacts, rounds=terms.rounds)
     if recall is not None:

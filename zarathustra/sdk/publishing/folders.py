@@ -20,9 +20,11 @@ from zarathustra.files.user_files import read_file
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_test_data
 from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
+from zarathustra.formats.source_checks import check_secrets
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import build_public_split
 from zarathustra.relaying.relayer_releases import get_relayer_release
+from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.host.class_files import has_kept_test_set, save_published_metadata
@@ -46,12 +48,19 @@ from zarathustra.sdk.evaluation.preflight import (
     run_competition_preflight,
     score_on_random_seeds,
 )
+from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED, open_unsandboxed
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.fees import check_gas
-from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_leaderboard_labels, locate_test_set
+from zarathustra.sdk.projects.folder import (
+    PYTHON_EVALUATOR,
+    load_artefacts,
+    load_terms,
+    locate_leaderboard_labels,
+    locate_test_set,
+)
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.sdk.projects.terms import MAX_COUNT, validate_reward_rate, validate_terms
@@ -64,7 +73,7 @@ from zarathustra.sdk.publishing.relayer_quotes import (
     choose_relayers,
     fetch_quotes,
 )
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
 from zarathustra.store.unixfs import compute_cid
 
 LATER_TERMS: Final = ("deadline", "guaranteed", "invited_entries")  # the fields of `Terms` since release 0.2.0
@@ -113,10 +122,21 @@ class LocalProject:
 
     @property
     def warnings(self) -> list[str]:
-        """The protections that this competition would be published without, and a fee that does not cover gas."""
+        """The protections that a competition would lack, a fee that does not cover gas, and secrets in source files."""
         has_no_key = bool(self.test_set) and self.spec.metadata.release_key is None
         low_fee = check_gas(self.terms.fee, self.terms.currency, self.gas)
-        return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key + low_fee
+        secrets = [warning for name, source in self.sources.items() for warning in check_secrets(name, source)]
+        return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key + low_fee + secrets
+
+    @property
+    def sources(self) -> dict[str, bytes]:
+        """The source files that publishing makes public, by name."""
+        sources = {name: content for name, content in self.artefacts.attachments.items() if name.endswith(".py")}
+        return sources | ({PYTHON_EVALUATOR: self.artefacts.evaluator} if self.spec.has_python_evaluator else {})
+
+    def describe_sources(self) -> str:
+        names = [f"{name} ({len(source.splitlines()):,} lines)" for name, source in self.sources.items()]
+        return f"anybody will be able to read {' and '.join(names)}, for good"
 
     @property
     def measure(self) -> Measure:
@@ -153,10 +173,12 @@ async def publish_folder(
     payment = open_project_payment(client.reader.deployment, client.address, project)
     project = declare_release(project, client.reader.network, leave=leave)
     project = await declare_grading(project, client.reader.network, log_notice)
+    if project.sources:
+        log_notice(Notice("public source", project.describe_sources()))
+    for warning in project.warnings:  # before the scoring, which leaves time to interrupt the call
+        log_notice(build_warning(warning))
     if not payment.is_begun and (missing := await validate_unpaid(client.reader, client.address, project)):
         log_notice(build_warning(f"The evaluator was not tried: {missing.long}"))
-    for warning in project.warnings:
-        log_notice(build_warning(warning))
     if plan := await plan_free_entry(client.reader, client.address, project, payment, budget or RelayerBudget()):
         log_plan(plan)
     project_id = await pay_for_project(client, project, payment)
@@ -382,6 +404,10 @@ async def validate_unpaid(
     except ZarathustraError as error:
         if error.reason not in CANNOT_SCORE:
             raise
+        may_retry = error.reason is Reason.SANDBOX_UNAVAILABLE and open_scorer is not open_unsandboxed
+        if may_retry and Consent.OWN.is_given(project.artefacts.evaluator):
+            notify(build_warning(NOT_SANDBOXED))
+            return await validate_unpaid(reader, account, project, open_unsandboxed, notify=notify)
         return error.reason
     return None
 

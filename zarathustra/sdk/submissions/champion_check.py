@@ -74,6 +74,9 @@ class ChampionCheck:
         champion = project.champion_index
         is_baseline = champion == BASELINE_INDEX
         is_copy = cid == project.params.parameters_cid if is_baseline else cid_hash(cid).hex() == record.champion
+        if champion in attempts.finished and not self.force and await self._has_goal(project_id):
+            show = f"`zarathustra submission show {project_id} {champion}` shows your reward"
+            raise Invalid(Reason.NEW_CHAMPION, f"this model has won, and is already the champion: {show}. {OVERRIDE}")
         if is_copy:
             self.notify(
                 build_warning("This model is already the champion, so it cannot win, and can cost you the fee.")

@@ -17,7 +17,8 @@ Import these names from `zarathustra`. The [tutorial](../tutorial.md#the-same-in
 - Calls block, and work in notebooks. Every error that you can act on is a `ZarathustraError`: an `Invalid` if the input
   is wrong, and a `Retry` if a node or a service did not respond.
 - Amounts are integers in wei (10¹⁸ wei are 1 ETH). Scores and gains are integers in millionths, and higher is better;
-  `Measure` converts them to the metric's own unit. Dates are Unix seconds.
+  `Measure` converts them to the metric's own unit. That conversion is linear only in a project without a goal, so
+  use `to_value` and `to_gain`, and not `factor`. Dates are Unix seconds.
 - The library prints nothing. It logs to the standard logger `zarathustra`, and leaves your handlers alone.
 - This page is the whole public API. All other modules and names, such as those in `zarathustra.sdk`, are internal and
   may change. Those of releases 0.1.0 to 0.3.0 keep working, with a `DeprecationWarning` if they moved."""

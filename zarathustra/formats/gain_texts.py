@@ -74,8 +74,13 @@ def describe_pay(measure: Measure) -> str:
     """Say how the rewards of a project with a goal depend on the gain."""
     if not measure.pays_for_ratios:
         return f"Equal gains in {measure.name} earn about the same."
-    distance = measure.name if measure.offset == 0 else f"distance to {measure.name} {measure.offset:.15g}"
-    return f"Every halving of the {distance} earns about the same, and less as the goal is reached and passed."
+    return f"Every halving of the {name_distance(measure)} earns about the same, and less near the goal."
+
+
+def name_distance(measure: Measure) -> str:
+    """Name the quantity that the project pays for improving, such as "loss" or "distance to accuracy 1"."""
+    is_shifted = measure.pays_for_ratios and measure.offset != 0
+    return f"distance to {measure.name} {measure.offset:.15g}" if is_shifted else measure.name
 
 
 def describe_deciding_batches(rounds: int) -> str:
@@ -91,15 +96,15 @@ def format_proven_gain(measure: Measure, bound: int, champion: int) -> str:
     return "none" if measure.goal is not None and bound <= 0 else measure.format_gain(bound, champion)
 
 
-def explain_miss(measure: Measure, *, champion: int, challenger: int, bound: int) -> str:
+def explain_miss(measure: Measure | None, *, champion: int, challenger: int, bound: int) -> str:
     """Say why a model of a continuous project got NOT_IMPROVED. `bound` is the verdict's `gain_lower_bound`."""
-    change = f" ({measure.format_change(champion, challenger)})" if measure.kind else ""
+    change = f" ({measure.format_change(champion, challenger)})" if measure and measure.kind else ""
     if challenger <= champion:
         return f"The model is no better than the champion{change}."
     if bound > 0:
-        proven = f" of {measure.format_gain(bound, champion)}" if measure.kind else ""
+        proven = f" of {measure.format_gain(bound, champion)}" if measure and measure.kind else ""
         return f"The model is better{change}, but its proven gain{proven} is below the project's minimum."
-    if measure.goal is None:
+    if measure is None or measure.goal is None:
         return f"The model is better on average{change}, but the test did not prove that gain."
     return (
         f"The model is better on average{change}, but not on the test batches where it compares worst, which decide. "

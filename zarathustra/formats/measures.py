@@ -53,7 +53,8 @@ class Measure:
     set whose CID is `data_cid` and whose row count is `rows`. `test_rows` is the size of the hidden test set, if the
     project has one.
 
-    `name` is the familiar name of the metric, such as RMSE. Its value is `offset` + score / 1,000,000 × `factor`.
+    `name` is the familiar name of the metric, such as RMSE. Only without a goal, its value is
+    `offset` + score / 1,000,000 × `factor`.
 
     `goal` is the value that earns the whole reward, or None if the project has no goal. With a goal, the value is
     `offset` + sinh(score / 1,000,000) × `factor`, so the worth of a gain depends on the score at which it starts.
@@ -146,7 +147,7 @@ class Measure:
     def format_change(self, start: int, end: int) -> str:
         """Format two scores with enough digits to tell them apart, such as "loss 0.02000 → 0.01000"."""
         before, after = self.to_value(start), self.to_value(end)
-        digits = count_digits(before, after)
+        digits = max(count_digits(before, after), count_digits(after, self.offset if self.pays_for_ratios else 0))
         return f"{self.name} {format_number(before, digits=digits)} → {format_number(after, digits=digits)}"
 
     def to_gain(self, gain: int, start: int) -> float:
@@ -215,7 +216,8 @@ def format_number(value: float, step: float = 0.0, *, digits: int = SIGNIFICANT_
     """Format a number with four or more significant digits, but no digits finer than its `step`."""
     if needs_exponent(value) and not step:
         return f"{Decimal(value):.{digits - 1}e}"
-    decimals = digits - 1 - floor(log10(abs(value))) if value else 0
+    rounded = float(f"{value:.{digits}g}")  # 0.0099999 has the decimals of 0.01
+    decimals = digits - 1 - floor(log10(abs(rounded))) if value else 0
     if step:
         decimals = min(max(decimals, 0), -floor(log10(abs(step))))
         value = round(value, decimals) + 0.0

@@ -25,6 +25,7 @@ from zarathustra.sdk.evaluation.clipping import (
     measure_clipped_share,
 )
 from zarathustra.sdk.evaluation.inspection import inspect_round
+from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.evaluation.probes import build_probes
 from zarathustra.sdk.projects.definition import Terms
 
@@ -60,6 +61,8 @@ async def validate_soundness(
     if not is_gated:
         warnings += await _check_seeding(score, job, all_runs, spec)
         warnings += _check_terms(all_runs[:MAX_RUNS], spec, terms)
+        if spec.measure.goal is not None:
+            warnings += check_luck([one for run in all_runs for one in run.scores], terms)
     if (share := await measure_clipped_share(score, job, first, spec)) >= MANY_CLIPPED:
         setting = "LOSS_RANGE" if spec.has_python_evaluator else "loss_range"
         warnings.append(
@@ -149,7 +152,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
             return ["A winner needs a score above 0. If yours is a negated loss, lower min_gain."] * is_doubtful
     fix = "Use more samples or rounds, a smaller loss range, or a harder problem"
     if spec.has_own_module:
-        fix = "Create the project again from these weights, with more samples in each round if this error remains"
+        fix = "Create the project again from these weights with a goal, which can pay for gains at any scale"
     elif max(bounds) > 0:
         fix = f"Set min_gain well below {max(bounds) / ONE:f} in terms.toml, or scale the losses up"
     elif baseline >= best:

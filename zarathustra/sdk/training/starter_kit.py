@@ -125,6 +125,8 @@ async def build_starter_kit(
         block_seconds=block_seconds,
         closes_at=datetime.fromtimestamp(min(closes_s, LAST_SECOND), UTC),
     )
+    if measure.goal is not None:
+        brief = replace(brief, rounds=(await reader.market.fetch_project(project_id)).params.rounds)
     if spec.has_open_architecture:
         limits = spec.open_architecture
         brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(spec.attachments))
@@ -177,7 +179,6 @@ def _build_brief(
         worse_tolerance=measure.format_gain(
             project.worse_tolerance, score - project.worse_tolerance if is_scored else None
         ),
-        rounds=project.rounds,
         is_fixed_reward=is_fixed,
         bond=token.format(project.bond),
         fee=token.format(project.fee),

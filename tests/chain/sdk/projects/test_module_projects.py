@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from math import asinh
 
 import pytest
 import torch
@@ -13,8 +14,10 @@ from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.evaluation import dry_runs
+from zarathustra.sdk.evaluation import dry_runs, preflight
 from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.publishing.check_report import CheckReport
+from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import change_metadata, publish_project, validate_engine
 from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.templates.folders import create_project
@@ -60,6 +63,43 @@ async def test_contributor_gets_the_published_source_the_owners_metric_and_the_r
     assert "warning" not in rows
     weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1.0]])})
     assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
+
+
+async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(market, tmp_path, monkeypatch):
+    for limit in ((preflight, "MIN_DRAWINGS"), (preflight, "MAX_DRAWINGS"), (dry_runs, "MAX_DRAWINGS")):
+        monkeypatch.setattr(*limit, 2)
+    own, module = tmp_path / "own", torch.nn.Linear(1, 1, bias=False)
+    torch.nn.init.zeros_(module.weight)
+    (tmp_path / "evaluator.py").write_text(GENERATE)
+    create_continuous(own, module, torch.ones(1, 1), tmp_path / "evaluator.py", metric="mse", goal=1e-11)
+    local, owner = load_project(own), open_account(market, ACCOUNTS[OWNER])
+    files, terms = local.artefacts, replace(local.terms, rounds=32)
+    offer = "1.000e-8 → 5.000e-9 earns up to 0.104 ETH"  # ln 2 / (asinh 1000 − asinh 1) = 0.1032
+
+    report = str(CheckReport(local, await preflight.run_evaluator_preflight(files, terms, preflight.open_jailed), 12))
+    assert offer in report
+    assert "level" not in report
+
+    network = replace(owner.reader.network, engines=("float32",), formats=OPT_IN_FORMATS)
+    with pytest.raises(Invalid, match="not enabled evaluator/7"):
+        validate_engine(files, terms, replace(network, formats=tuple(set(OPT_IN_FORMATS) - {"evaluator/7"})))
+    owner = replace(owner, reader=replace(owner.reader, network=network))
+    with pytest.raises(Invalid, match="16, 32, 64, 96 or 128 rounds"):
+        await publish_project(owner, files, replace(terms, rounds=48))
+    project_id, baseline = await publish_project(owner, files, terms), round(-1e6 * asinh(1000))
+    await market.certify(Verdict(champion_score=baseline, challenger_score=baseline))
+    await pull_project(owner.reader, project_id, tmp_path / "pulled")
+    assert offer in (tmp_path / "pulled" / "brief.md").read_text()
+
+    async def dry_run(weight):
+        weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[weight]])})
+        return describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))
+
+    rows = await dry_run(5e-5)  # two halvings
+    assert rows["proven gain"].startswith("7.500e-9")
+    assert rows["reward"].startswith("0.206")
+    assert rows["reward"].endswith(offer)
+    assert "below the project's minimum" in (await dry_run(1e-7))["why"]
 
 
 def test_stray_source_in_another_kind_of_project_is_not_published(tmp_path):

@@ -1,13 +1,17 @@
 """Tests training against an owner's evaluator, and that its code leaves the sandbox only with consent."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 import torch
 
 import zarathustra
 from zarathustra.converters.modules import convert_module
+from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.scoring.owner_code import local
 from zarathustra.scoring.practice import OwnerJudge
+from zarathustra.sdk.continuous.wrapper import Wrapper, write_evaluator
 from zarathustra.sdk.training.module_folder import encode_sample
 
 # With the weight w, the mean loss is (1 + w)⁶. Without the feedback, its gradient would come out otherwise.
@@ -53,6 +57,34 @@ def test_estimated_gradient_includes_a_simulators_feedback(folder, result, steps
 
     assert judge.measure() == pytest.approx(0.7**6, rel=0.01)
     assert module.weight.grad.item() == pytest.approx(6 * 0.7**5, rel=0.25)
+
+
+def wrap(body, **settings):
+    """Return the published evaluator of a project whose goal is a loss of 0.001."""
+    own = SimpleNamespace(source=f"import numpy as np\ndef evaluate(model, rng):\n    {body}")
+    return write_evaluator(own, Wrapper(ScoreScale("loss", 0.0, 1000.0, 0.001), {"SAMPLES": 1024, **settings}))
+
+
+@pytest.mark.parametrize("is_trusted", [False, True])
+def test_losses_of_any_size_and_number_arrive_exactly(folder, is_trusted):
+    values = [1e12 / 3, 1e-15 / 3, -7.0]
+    architecture = zarathustra.load_module(folder).architecture
+    evaluator = local.LocalEvaluator(architecture, wrap(f"return {values}"), is_trusted=is_trusted)
+    assert evaluator.compute_losses(bytes(16), None).tolist() == [1000 * value for value in values]
+
+
+def test_diverged_rows_leave_the_gradient_of_the_others_if_the_evaluator_handles_them(folder):
+    body = "x = np.resize([1, 1, 1, np.inf], (1024, 1)); return np.minimum((2 - model(x)) ** 2, 9)"
+    module = zarathustra.load_module(folder)
+    judge = OwnerJudge(module, wrap(body, HANDLES_NON_FINITE=True))
+
+    for _ in range(4):
+        (judge.compute_loss() / 4).backward()
+
+    assert judge.describe(judge.measure()) == "loss 6.2175"  # ¾ × 2.3² + ¼ × 9
+    assert module.weight.grad.item() == pytest.approx(1000 * 0.75 * -2 * 2.3, rel=0.2)
+    with pytest.raises(zarathustra.Invalid, match="finite"):
+        OwnerJudge(module, wrap(body)).measure()
 
 
 def test_owners_generator_cannot_touch_files(folder):

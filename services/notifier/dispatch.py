@@ -12,6 +12,7 @@ from services.notifier.graded_classes import GradedClasses
 from services.notifier.handlers import Notification
 from services.notifier.message_texts import WORDS, build_link, describe
 from services.notifier.outbox import HOUR_MS, PATIENCE_MS, Message, Outbox
+from services.notifier.project_metrics import ProjectMetrics
 from services.notifier.reminders import Planned, ReleaseDue, Reminder, plan_reminders
 from services.notifier.rules import Rules, Subject
 from services.notifier.subjects import BASELINE, Subjects
@@ -55,6 +56,7 @@ class NotificationDispatcher:
     ) -> None:
         self._tokens = Tokens(fetch_token, now_ms)
         self._graded = GradedClasses(subjects.competitions, artefacts, now_ms)
+        self._metrics = ProjectMetrics(artefacts, now_ms)
         self._rules = rules
         self._outbox = outbox
         self._subjects = subjects
@@ -64,10 +66,15 @@ class NotificationDispatcher:
         self._remind_from_ms = now_ms() + CATCH_UP_MS
 
     async def on_event(self, notification: Notification, fact: Fact | BusMessage, time_ms: int) -> None:
-        """Read the token symbol and the class's rule that an event's messages need, and then queue those."""
+        """Read the token symbol, class's rule and metric that an event's messages need, and then queue those."""
         await self._learn_token(getattr(fact, "project_id", None))
         if isinstance(fact, CheckEnded | events.CompetitionEnded):
             await self._graded.learn(fact.project_id)
+        if (
+            isinstance(fact, events.SubmissionSettled | events.ModelImproved)
+            and self._now_ms() - time_ms <= PATIENCE_MS
+        ):
+            await self._metrics.learn(self._subjects.find_evaluator(fact.project_id))
         self.hear(notification, fact, time_ms)
 
     async def on_tick(self) -> None:
@@ -147,7 +154,8 @@ class NotificationDispatcher:
     ) -> Message:
         address = self._subjects.find_token(subject.project_id)
         token = None if address is None else self._tokens.get(address)
-        text = describe(fact, subject, token, is_retracted=notification.is_retracted)
+        measure = self._metrics.get(self._subjects.find_evaluator(subject.project_id))
+        text = describe(fact, subject, token, is_retracted=notification.is_retracted, measure=measure)
         if subject.project_id and "announcement" in notification.data and not notification.is_retracted:
             text = describe_announcement(subject.project_id, notification.data["announcement"])
         if self._portal_url:

@@ -15,9 +15,11 @@ from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.formatting.explanations import explain_outcome
 from zarathustra.core.messages import Message
-from zarathustra.core.outcomes import Outcome
+from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, Wei
+from zarathustra.formats.gain_texts import explain_miss, name_distance
+from zarathustra.formats.measures import Measure
 
 RESUME: Final = "`zarathustra submission resume --wait`"
 
@@ -56,7 +58,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.SubmissionReopened: "{place} has no verdict yet and gets another task. {meaning}",
         events.SubmissionExtended: "{place}: further tasks were prepaid: {tasks}.",
         events.SubmissionSettled: "{place} is settled: {outcome}. {meaning}",
-        events.ModelImproved: "{place} is the new champion, better by at least {gain_lower_bound}.",
+        events.ModelImproved: "{place} is the new champion{meaning}.",
         events.ChampionRestored: "{place} is the champion again.",
         events.RewardWithheld: "{place}: the reward of {amount} is withheld until block {until}.",
         events.RewardDisputed: "{place}: {disputer} disputes the reward.",
@@ -164,10 +166,18 @@ _TEMPLATES: Final[Mapping[type, str]] = dict([*WORDS.items(), *REMINDERS.items()
 _TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_until", "release_until"})
 
 
-def describe(fact: Fact | Message | Reminder, subject: Subject, token: Token | None, *, is_retracted: bool) -> str:
+def describe(
+    fact: Fact | Message | Reminder,
+    subject: Subject,
+    token: Token | None,
+    *,
+    is_retracted: bool,
+    measure: Measure | None = None,
+) -> str:
     """Return the notification text for an event or reminder.
 
-    `token` is the currency that the project pays in, or None if the project is unknown.
+    `token` is the currency that the project pays in, or None if the project is unknown. Without `measure`, a
+    verdict has no numbers, because on-chain scores may be scaled or logarithmic.
     """
     values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
     special = WITH_CHECK if subject.has_check else IN_COMPETITION if subject.is_competition else {}
@@ -175,6 +185,10 @@ def describe(fact: Fact | Message | Reminder, subject: Subject, token: Token | N
         special = IN_GRADED_CLASS if subject.is_graded_by_host else IN_CLASS
     template = special.get(type(fact)) or _TEMPLATES[type(fact)]
     meaning = _explain_event(fact, token, subject.payee)
+    if isinstance(fact, events.SubmissionSettled):
+        meaning = _explain_verdict(fact, measure)
+    if isinstance(fact, events.ModelImproved) and measure:
+        meaning = f", better by at least {measure.format_gain(fact.gain_lower_bound)} in {name_distance(measure)}"
     if subject.is_graded_by_host and isinstance(fact, events.CheckEnded) and fact.release_until:
         meaning = "has failed: operators could not download the files. The host's grades do not depend on it."
     text = template.format(place=_describe_subject(subject), meaning=meaning, **values).strip()
@@ -202,8 +216,6 @@ def _describe_subject(subject: Subject) -> str:
 
 def _explain_event(fact: Fact | Message | Reminder, token: Token | None, payee: Address | None) -> str:
     match fact:
-        case events.SubmissionSettled():
-            return explain_outcome(fact.outcome)
         case events.SubmissionReopened():
             return "" if fact.index == BASELINE else EXTENSION_DUE
         case events.ClaimEnded() if payee:
@@ -214,6 +226,18 @@ def _explain_event(fact: Fact | Message | Reminder, token: Token | None, payee: 
             return PERIODS.get(fact.phase, "the current period")
         case _:
             return _explain_owners_duty(fact, token)
+
+
+def _explain_verdict(fact: events.SubmissionSettled, measure: Measure | None) -> str:
+    champion, challenger = fact.champion_score, fact.challenger_score
+    if fact.index == BASELINE:
+        return "The baseline is accepted." if fact.outcome is Outcome.NOT_IMPROVED else explain_outcome(fact.outcome)
+    if fact.outcome is Outcome.NOT_IMPROVED:
+        miss = explain_miss(measure, champion=champion, challenger=challenger, bound=fact.gain_lower_bound)
+        return explain_outcome(fact.outcome, miss=miss)
+    if measure and fact.outcome in SCORED:
+        return f"The test gave {measure.format_change(champion, challenger)}. {explain_outcome(fact.outcome)}"
+    return explain_outcome(fact.outcome)
 
 
 def _explain_owners_duty(fact: Fact | Message | Reminder, token: Token | None) -> str:
@@ -264,7 +288,7 @@ def _format_amount(amount: Wei, token: Token | None) -> str:
 def _format_field(name: str, value: Any, fact: Fact | Message | Reminder, token: Token | None) -> str:
     if name == "amount":
         return _format_amount(Wei(value), token)
-    if name in ("champion_score", "gain_lower_bound", "gain"):
+    if name == "gain":
         return format_score(Micro(value))
     if isinstance(value, Outcome):
         return value.name

@@ -13,6 +13,7 @@ from zarathustra.core.types import Address, ProjectId
 
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS projects (id INTEGER PRIMARY KEY, token BLOB NOT NULL) STRICT;
+CREATE TABLE IF NOT EXISTS evaluators (project_id INTEGER PRIMARY KEY, cid TEXT NOT NULL) STRICT;
 CREATE TABLE IF NOT EXISTS submissions (
     project_id  INTEGER NOT NULL,
     number      INTEGER NOT NULL,
@@ -52,6 +53,7 @@ class Subjects:
         match fact:
             case events.ProjectCreated():
                 self._upsert("projects", id=fact.project_id, token=fact.params.token)
+                self._upsert("evaluators", project_id=fact.project_id, cid=fact.params.evaluator_cid)
                 self._upsert("submissions", project_id=fact.project_id, number=BASELINE, contributor=fact.owner)
             case events.SubmissionCommitted():
                 self._upsert("submissions", project_id=fact.project_id, number=fact.index, contributor=fact.contributor)
@@ -89,6 +91,11 @@ class Subjects:
         """Return the address of the currency that a project pays in, or None if the project is unknown."""
         found = self._query_first_row("SELECT token FROM projects WHERE id = ?", project_id)
         return Address(found[0]) if found else None
+
+    def find_evaluator(self, project_id: ProjectId | None) -> str:
+        """Return the CID of a project's evaluator; empty if the project is unknown, or an earlier release saw it."""
+        found = self._query_first_row("SELECT cid FROM evaluators WHERE project_id = ?", project_id)
+        return str(found[0]) if found else ""
 
     def _find_people(self, fact: Fact | Message) -> frozenset[Address]:
         match fact:

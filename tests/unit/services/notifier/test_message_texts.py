@@ -25,7 +25,7 @@ AMOUNT = Wei(2_500 * 10**6)
         (
             events.ModelImproved(PROJECT, INDEX, Micro(250_000)),
             SUBMISSION,
-            "Submission 2 of project 1 is the new champion, better by at least +0.250000.",
+            "Submission 2 of project 1 is the new champion.",
         ),
         (events.ProjectClosed(PROJECT), Subject(PROJECT), "Project 1 is closed."),
         (

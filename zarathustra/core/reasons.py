@@ -131,6 +131,12 @@ class Reason(Enum):
         "scipy not installed",
         "The project's evaluator needs scipy, which is an extra: install `zarathustra-avs[solvers]`.",
     )
+    UNTESTED_LIBRARY = _evaluation(
+        "untested_library",
+        "untested NumPy or SciPy",
+        "The project's evaluator failed with a version of NumPy or SciPy that this release was not tested with, so the "
+        "operator gives no verdict. Install the versions in `locks/runtime.txt`, and restart the evaluator service.",
+    )
     NO_GPU = _evaluation(
         "no_gpu",
         "no GPU",
@@ -497,3 +503,5 @@ _BY_CODE = index_by_code(Reason.__members__)
 MACHINE_REASONS = frozenset(
     {Reason.TIMEOUT, Reason.MEMORY, Reason.CRASH, Reason.NO_GPU, Reason.NO_TORCH, Reason.NO_SCIPY, Reason.TOO_LARGE}
 )
+# Repeating an evaluation does not help with these. An untested library must not even be certified as UNFINISHED.
+LASTING_REASONS = MACHINE_REASONS | {Reason.UNTESTED_LIBRARY}

@@ -120,6 +120,8 @@ def _describe(report: CheckReport) -> dict[str, str]:
         rows |= {"warning": " ".join(warnings)} if (warnings := _list_warnings(report)) else {}
     else:
         rows |= _describe_continuous(project, tried)
+        if project.warnings:
+            rows["warning"] = " ".join([*project.warnings, rows.get("warning", "")]).strip()
         rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
     return rows | {
         "terms": "accepted",

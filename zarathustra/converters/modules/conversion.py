@@ -18,6 +18,7 @@ from zarathustra.converters.graph.builder import (
 )
 from zarathustra.converters.modules.calls import Squeezes, WholeCalls, call_module, pretend_to_compile
 from zarathustra.converters.modules.elements import Elements
+from zarathustra.converters.modules.fusion import fuse_rms_norm
 from zarathustra.converters.modules.refusals import BRANCHING, RefusalError
 from zarathustra.converters.modules.state import (
     copy_for_evaluation,
@@ -34,6 +35,7 @@ from zarathustra.converters.modules.verification import (
     require_independent_rows,
     verify,
 )
+from zarathustra.converters.onnx.optimization import apply_rule
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -161,7 +163,7 @@ def _number(letter: str, tensors: Sequence[Tensor]) -> dict[str, Tensor]:
 
 
 def _serialize(outputs: Mapping[str, Value]) -> tuple[list[Document], dict[str, Array]]:
-    nodes, ids, tensors = serialize_nodes([one.node for one in outputs.values()])
+    nodes, ids, tensors = serialize_nodes([one.node for one in apply_rule(list(outputs.values()), fuse_rms_norm)])
     for node in nodes:  # without defaults, the largest graph fits in the file
         kinds = MODULE_OPERATIONS[node["op"]].arguments
         if given := {name: value for name, value in node.pop("args").items() if value != kinds[name].default}:

@@ -95,6 +95,11 @@ def _merge(sizes: Sequence[int]) -> tuple[int, int]:
 
 def _permute(x: Value, axes: Sequence[int]) -> Value:
     """Like `transpose`, for any number of axes."""
+    # Neighbours that stay together can be one axis. If the node already has that shape, this spares two reshapes.
+    starts = [axis for place, axis in enumerate(axes) if place == 0 or axes[place - 1] != axis - 1]
+    merged = tuple(prod(x.shape[start:stop]) for start, stop in pairwise([*sorted(starts), x.ndim]))
+    if merged == x.node.shape:
+        return transpose(x.reshape(merged), [sorted(starts).index(start) for start in starts])
     if x.ndim < MAX_RANK:
         return transpose(x, axes)
     y, order = x, list(range(x.ndim))

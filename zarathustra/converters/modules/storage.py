@@ -4,6 +4,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import product
+from string import ascii_letters, digits
 from typing import Any, Final
 
 import numpy as np
@@ -31,6 +32,8 @@ from zarathustra.formats.parameters import compute_max_base_bytes
 from zarathustra.formats.tensor_file import add_metadata
 from zarathustra.store.unixfs import compute_cid
 
+# Enough for the largest graph. Inputs and outputs start with x and y.
+SHORT_IDS: Final = [first + second for first in ascii_letters if first not in "xy" for second in digits + ascii_letters]
 FEWER_BYTES: Final = (
     "Frozen 16-bit weights take half the space: load the model with dtype='float16' or call `.half()`, and train only "
     "an adapter or a few layers"
@@ -51,7 +54,7 @@ class TracedModule:
 
 def require_size(module: nn.Module) -> None:
     """Raise Invalid if a module has too many weights for any format. This neither copies nor runs it."""
-    parameters = [one for one in module.parameters() if not nn.parameter.is_lazy(one)]
+    parameters = list(module.parameters())
     count, limit = sum(one.numel() for one in parameters), FLOAT32_LARGE_PRICE.max_parameters
     if count <= FLOAT32_PRICE.max_parameters:
         return
@@ -91,9 +94,9 @@ def _encode(traced: TracedModule, format_name: str, engine: str) -> tuple[bytes,
 
 
 def _shorten_ids(traced: TracedModule) -> TracedModule:
-    """Number the inner nodes instead of naming them after their ops, so that more of them fit in the file."""
+    """Give the inner nodes ids of two characters, so that more of them fit in the file."""
     old, outputs = traced.document["nodes"], traced.document["outputs"]
-    ids = {node["id"]: f"n{number}" for number, node in enumerate(old) if node["id"] not in outputs}
+    ids = {node["id"]: SHORT_IDS[number] for number, node in enumerate(old) if node["id"] not in outputs}
     nodes = [
         node
         | {key: ids.get(node[key], node[key]) for key in ("id", "weights") if key in node}

@@ -45,12 +45,12 @@ def optimize_transformer(outputs: list[Value], architecture: OpenArchitecture) -
     if any(prod(node.shape) > MAX_TRACED for node in _list_nodes(outputs)):
         return outputs
     with np.errstate(all="ignore"):  # masks hold infinity
-        fused = _rewrite(outputs, fuse_attention)
+        fused = apply_rule(outputs, fuse_attention)
         ops = {node.op for node in _list_nodes(fused)}
         if "Attention" not in ops:
-            return _rewrite(outputs, _fold_affine) if "ReLU" in ops and "Trees" not in ops else outputs
+            return apply_rule(outputs, _fold_affine) if "ReLU" in ops and "Trees" not in ops else outputs
         rules = _move_anchor, _fold_affine, _split_linear, _cancel_moves, _prune_rows
-        stages = list(accumulate(rules, _rewrite, initial=fused))
+        stages = list(accumulate(rules, apply_rule, initial=fused))
     return min(outputs, *stages[-2:], key=partial(_measure_work, architecture))
 
 
@@ -68,7 +68,7 @@ def _measure_work(architecture: OpenArchitecture, outputs: Sequence[Value]) -> f
         return inf
 
 
-def _rewrite(outputs: list[Value], rule: Rule) -> list[Value]:
+def apply_rule(outputs: list[Value], rule: Rule) -> list[Value]:
     """Apply a rule to every node. The rule sees only the old graph, and its result may use any earlier node of it."""
     nodes, readers = _list_nodes(outputs), defaultdict[Node, list[Node]](list)
     for output in outputs:

@@ -43,6 +43,7 @@ services:
       - --chain-id=${CHAIN_ID}
       - --port=${WEB_PORT}
       - --proxies=${TRUSTED_PROXIES:-}
+    environment: {LARGE: "${LARGE:-}"} # the evaluators read it from .env too
     volumes: ["./public:/run/public:z", "./administrator:/run/administrator:ro,z", "./operator:/run/operator:ro,z"]
 
   # ---- the website
@@ -73,10 +74,13 @@ services:
   portal:
     depends_on: *founded
     environment: {<<: *gateways, PUBLIC_URL: "${URL}"}
+    labels: {large-models: "${LARGE:-}"} # a change restarts the container, which then serves the new network file
 
   relayer:
     depends_on: *founded
     environment: {<<: *gateways, PUBLIC_URL: "${URL}/relayer"}
+
+  relayer-evaluator: {environment: {LARGE: "${LARGE:-}"}}
 
   prometheus: {networks: [operator-scoring]}
 

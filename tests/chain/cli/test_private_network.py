@@ -15,7 +15,7 @@ from zarathustra.cli.administrator.address import parse_server_url
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_FILE
-from zarathustra.sdk.administration.private_chain import admit_account, bootstrap_network
+from zarathustra.sdk.administration.private_chain import admit_account, announce_large_models, bootstrap_network
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.administration.upgrade import plan_upgrade
 from zarathustra.sdk.network.client import open_client
@@ -101,3 +101,8 @@ async def test_move_and_upgrade_change_only_their_own_parts_of_the_network_file(
     (folder.path / RELEASE_FILE).unlink()
     plan_upgrade(folder, TEMPLATES).apply()
     assert load_network_file(folder.network_file) == replace(file, formats=OPT_IN_FORMATS)
+    for is_enabled, added in [(True, ("float32-large",)), (True, ("float32-large",)), (False, ())]:
+        announce_large_models(folder, is_enabled=is_enabled)
+        assert load_network_file(folder.network_file) == replace(
+            file, formats=OPT_IN_FORMATS, engines=file.engines + added
+        )

@@ -75,6 +75,13 @@ def test_network_announces_the_formats_that_it_enables(render_with, setting, exp
     assert get_founding_options(objects)["--formats"] == enabled
 
 
+def test_large_engine_is_announced_and_enabled_by_one_value(render_with):
+    objects = render_with("engines: [float32, exact, float32-large]")
+    assert get_founding_options(objects)["--engines"] == "float32,exact,float32-large"
+    assert get_settings(objects, "evaluator")["LARGE"] == "true"
+    assert "LARGE" not in get_settings(render_with("{}"), "evaluator")
+
+
 def test_portal_waits_for_the_network_file_of_its_own_revision(render_with):
     names = set()
     for objects in map(render_with, ("{}", "settings: {FORMATS: float32}", "engines: [exact]")):

@@ -23,7 +23,7 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.version import VERSION
-from zarathustra.sdk.administration.private_chain import admit_account, bootstrap_network
+from zarathustra.sdk.administration.private_chain import admit_account, announce_large_models, bootstrap_network
 from zarathustra.sdk.administration.private_network import CHAIN_URL, PrivateFolder
 from zarathustra.sdk.administration.server_address import ServerAddress, format_ranges, parse_ranges
 from zarathustra.sdk.administration.upgrade import plan_upgrade
@@ -56,7 +56,8 @@ def create_private(address: ServerAddress, parameters: Path | None, image: str, 
 @click.option("--chain-id", type=int, required=True, help="The private chain's id.")
 @click.option("--port", type=int, help="The port that Docker publishes.")
 @click.option("--proxies", default="", help="The reverse proxies in front of the server, if any.")
-def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: str) -> None:
+@click.option("--large", type=bool, envvar="LARGE", help="Whether to announce the engine for large models.")
+def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: str, large: bool | None) -> None:
     """Deploy the contracts of the private network in FOLDER. `docker compose up` runs this for you."""
     is_unpublished = port is not None and not proxies and URL(url).port != port
     if is_unpublished or url.endswith("/"):  # somebody has edited .env
@@ -66,6 +67,8 @@ def bootstrap(folder: Path, url: str, chain_id: int, port: int | None, proxies: 
         require_sandbox()  # the folder may come from another machine, and a container may lack what its host has
     on_step = partial(echo_step, as_json=False)
     asyncio.run(bootstrap_network(PrivateFolder(folder), url, rpc_url=CHAIN_URL, chain_id=chain_id, on_step=on_step))
+    if large is not None:
+        announce_large_models(PrivateFolder(folder), is_enabled=large)
     click.echo(f"The contracts of {url} are ready.")
 
 

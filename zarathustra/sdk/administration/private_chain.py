@@ -13,7 +13,7 @@ from zarathustra.chain.sending.flights import Transaction
 from zarathustra.chain.standing import fetch_is_admitted, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.types import Address, Wei
-from zarathustra.formats.architecture import EXACT, FLOAT32
+from zarathustra.formats.architecture import EXACT, FLOAT32, FLOAT32_LARGE
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.administration.private_network import PrivateFolder
@@ -60,6 +60,15 @@ async def _found_operator(client: Client, keys: KeyFolder, record: DeploymentRec
         await register_keys(client, keys, stake=stake, stake_token=record.parameters.stake_token)
     if not await client.reader.market.fetch_latest_set_version():  # so that the network works as soon as it is up
         await client.governance.seal_operator_set()
+
+
+def announce_large_models(folder: PrivateFolder, *, is_enabled: bool) -> None:
+    """Add the large engine to the network file, or remove it."""
+    file = load_network_file(folder.network_file)
+    if (FLOAT32_LARGE in file.engines) != is_enabled:
+        others = tuple(engine for engine in file.engines if engine != FLOAT32_LARGE)
+        file = replace(file, engines=(*others, FLOAT32_LARGE) if is_enabled else others)
+        replace_file(folder.network_file, dump_network(file).encode(), mode=SHARED)
 
 
 def move_network_file(file: NetworkFile, url: str) -> NetworkFile:

@@ -195,6 +195,7 @@ class PrivateFolder(WebsiteFolder):
             "COMPOSE_PROFILES": "operator",
             "RUNTIME_IMAGE": image,
             "ALLOWED_RANGES": "",
+            "LARGE": "false",
             **list_ipv6_variables(chain_id),
             "PEER_NETWORKS": PRIVATE_RANGES,
             "CHAIN_ID": str(chain_id),

@@ -39,6 +39,9 @@ From values to workloads:
       {{- if and (eq $service "evaluator") (or (gt (int $spec.replicas) 1) $spec.autoscaling) -}}
         {{- $_ := set $builtIn "PEERS" (printf "%s-peers:9100" (include "zarathustra.name" (dict "root" $root "name" $name))) -}}
       {{- end -}}
+      {{- if and $root.Values.testnet.enabled (has "float32-large" ($root.Values.engines | default list)) -}}
+        {{- $_ := set $builtIn "LARGE" "true" -}}
+      {{- end -}}
       {{- if $spec.disk.setting -}}
         {{- $place := clean (printf "/var/lib/zarathustra/%s" ($spec.disk.file | default "")) -}}
         {{- $_ := set $builtIn $spec.disk.setting $place -}}

@@ -30,23 +30,25 @@ SAMPLE_LOSSES: Final = b"""
 def evaluate(model, rng, *data, _evaluate=evaluate):
     if not {"ZARATHUSTRA_SCORE", "_scaled_losses"} <= evaluate.__globals__.keys():
         return _evaluate(model, rng, *data)
-    losses = _scaled_losses(model, rng)
+    losses = _scaled_losses(model, rng, *data)
     model()
     model(losses.astype("float64").view("int64"))
     return 0
 """
 # Training data leave the sandbox as the arguments of model calls, which turn booleans into integers.
 SEND_DATA: Final = b"""
-def evaluate(model, rng):
+def evaluate(model, rng, *attached):
     from numpy import asarray
 
     def send(data):
         parts = tuple(data.values()) if isinstance(data, dict) else data
         return list(map(send, parts)) if isinstance(parts, tuple) else model(data, 1 * (asarray(data).dtype == bool))
 
-    send(generate(rng, %d))
+    takes_data = "ZARATHUSTRA_SCORE" in evaluate.__globals__  # as `create_continuous` requires
+    send(generate(rng, %d, *(attached if takes_data else ())))
     return 0
 """
+LARGE_MODEL_SECONDS: Final = 225.0  # per round; the most that operators allow by default
 NO_SANDBOX: Final = (
     "this machine cannot sandbox the owner's code. If you have read evaluator.py and trust it, set TRUST_OWNER = True "
     "in train.py, or pass trust_owner=True"
@@ -120,7 +122,7 @@ class LocalEvaluator:
             arrays.append(array.astype(bool) if is_mask.any() else array)
             return [np.zeros(1)]
 
-        job = replace(self._job, source=self._job.source + SEND_DATA % rows, loss_range=None, data=b"")
+        job = replace(self._job, source=self._job.source + SEND_DATA % rows, loss_range=None)
         self._run(job, secrets.token_bytes(16), receive)
         return arrays
 
@@ -134,7 +136,8 @@ class LocalEvaluator:
         job = replace(job, key=key, deal=Deal(key, 0, MIN_ROUNDS))
         if self._is_trusted:
             return program.run(job, lambda *inputs: tuple(y) if len(y := compute(*inputs)) > 1 else y[0])
-        running = asyncio.run_coroutine_threadsafe(self._code.run_round(job, answer), self._loop)
+        seconds = LARGE_MODEL_SECONDS if self._architecture.engine_spec.is_large else 0.0
+        running = asyncio.run_coroutine_threadsafe(self._code.run_round(job, answer, model_seconds=seconds), self._loop)
         try:
             scored = running.result()[0]
         except Retry as error:

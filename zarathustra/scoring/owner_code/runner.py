@@ -106,6 +106,7 @@ class OwnerCode:
         is_bit_exact: bool = False,
         rounds: range | None = None,
         worker: Link | None = None,
+        model_seconds: float = 0.0,
     ) -> ModelRun:
         """Score a model by running the owner's Python evaluator for each of `rounds` (default: all).
 
@@ -118,7 +119,7 @@ class OwnerCode:
         for number in rounds or range(scoring.rounds):
             job = build_round_job(scoring, declared, number, is_bit_exact=is_bit_exact)
             try:
-                official, noisy = await self.run_round(job, call_model, worker=worker)
+                official, noisy = await self.run_round(job, call_model, worker=worker, model_seconds=model_seconds)
             except Invalid as error:
                 if not scoring.skips_failed_rounds or error.reason in UNSKIPPABLE_REASONS:
                     raise
@@ -140,19 +141,19 @@ class OwnerCode:
         )
 
     async def run_round(
-        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None
+        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
         """Run one round of the evaluator in a new child.
 
         Unless the engine is exact, the child repeats it with noise. If `call_model` awaits nothing but the link
-        `worker`, pass that to have a thread forward the calls.
+        `worker`, pass that to have a thread forward the calls. `model_seconds` extends the round's time limit.
 
         Raises Invalid with the reason if the round fails; its `detail` gives the line in the owner's code. Raises Retry
         with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `call_model` propagate.
         """
         zygote = await self.start()
         conversation = Conversation(job, call_model)
-        seconds = self._round_seconds + CALL_SECONDS * max(0, job.calls - MAX_CALLS)
+        seconds = self._round_seconds + model_seconds + CALL_SECONDS * max(0, job.calls - MAX_CALLS)
         has_ended = False
         try:
             async with asyncio.timeout(seconds):
@@ -227,9 +228,13 @@ class Conversation:
         """Return the child's result. Raises Invalid with the reason if it failed, or Retry if a signal killed it."""
         if not self._last:
             raise self._explain_exit(signal_number)
-        if self._last[0] == Kind.RESULT and self._refusal is None:
-            return parse_result(self._last, self._job)
-        reason, _, detail = self._last[1:].partition(b"\n") if self._last[0] == Kind.FAILURE else (b"", b"", b"")
+        return self.read_result(self._last)
+
+    def read_result(self, message: bytes) -> tuple[Round, Micro]:
+        """Parse the evaluator's last message. Raises Invalid with the reason if the round failed."""
+        if message[0] == Kind.RESULT and self._refusal is None:
+            return parse_result(message, self._job)
+        reason, _, detail = message[1:].partition(b"\n") if message[0] == Kind.FAILURE else (b"", b"", b"")
         cause = self._refusal or _find_reason(reason, CODE_REASONS)
         raise Invalid(cause, "run the evaluator", detail=clean_detail(detail))
 

@@ -1,7 +1,7 @@
 """Creates and checks project folders from Python. Nothing here uploads or pays."""
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from importlib.util import find_spec
 from os import PathLike
@@ -38,6 +38,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     metric: str | None = None,
     higher_is_better: bool | None = None,
     best: float | None = None,
+    call: Callable[..., Any] | str | None = None,
+    data: Mapping[str, Any] | None = None,
     reward: str = REWARD,
     duration: Deadline = DURATION,
     title: str | None = None,
@@ -66,6 +68,10 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         higher_is_better: Whether `evaluate` returns scores instead of losses. By default, lower is better.
         best: The value of a perfect model, such as 0 for an error. By default 0 or 1, if your module's values show
             that limit.
+        call: What the evaluator's `model` computes instead of `forward`: one of the module's methods or its name, or a
+            torch function `call(module, *inputs)`. Use a function to reduce large outputs, such as logits to losses.
+        data: Public arrays, bytes or `Path`s by name, such as a vocabulary, of up to 64 MiB. `evaluate` and `generate`
+            get them as a third argument, in which bytes and files are arrays of uint8.
         reward: What the whole way from your module to the goal earns, such as "2 ETH" or "5000 USDC".
         duration: How long the project takes submissions: a `timedelta`, or a string such as "90d".
         title: By default the folder's name.
@@ -92,6 +98,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         metric=metric,
         higher_is_better=higher_is_better,
         best=best,
+        call=call,
+        data=data,
         reward=reward,
         duration=duration,
         title=title,

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import torch
 
-from zarathustra.converters.modules import convert_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import LICENCE
+from zarathustra.files.adapters import describe_adapter
 from zarathustra.formats import metadata
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.measures import WORK_PER_SECOND
@@ -19,16 +19,16 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import compute_work
 from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
+from zarathustra.sdk.continuous.attached_data import attach_data
+from zarathustra.sdk.continuous.conversion import check_adapter, check_trainability, convert_as_called
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.evaluator import prepare_evaluator, validate_evaluator
 from zarathustra.sdk.continuous.limits import Plan
 from zarathustra.sdk.continuous.model_source import find_source, read_own_file
-from zarathustra.sdk.continuous.own_code import OwnFile, observe_calls
-from zarathustra.sdk.continuous.signature import find_signature
+from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.successors import inherit_options, load_predecessor
 from zarathustra.sdk.continuous.summary import check_noise, describe_scoring, describe_terms
 from zarathustra.sdk.continuous.terms import fetch_offer, write_terms
-from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.sdk.continuous.trial import score_as_operator
 from zarathustra.sdk.continuous.with_goal import CALL_SECONDS
 from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
@@ -38,6 +38,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import (
     ARCHITECTURE,
     BASE,
+    DATA,
     INITIAL,
     METADATA,
     PYTHON_EVALUATOR,
@@ -63,7 +64,7 @@ async def create_project(
     require_empty(folder)
     if not isinstance(module, torch.nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(module).__name__}")
-    file = read_own_file(evaluator)
+    file = attach_data(read_own_file(evaluator), options.data)
     if options.after is not None:
         options.progress(f"downloading project {options.after}")
         options = inherit_options(options, await load_predecessor(module, options.after, network, connect), file)
@@ -72,8 +73,7 @@ async def create_project(
     offer = await fetch_offer(options.reward, options.duration, network, connect)
 
     options.progress("converting the module")
-    signature = find_signature(*observe_calls(file, TorchModel(module, example)))
-    converted = convert_module(signature.build_module(), signature.example)
+    signature, converted = convert_as_called(module, example, file, options)
     spec = ProjectSpec(architecture=converted.architecture, metadata=about, preprocessing=b"")
 
     options.progress("scoring it in torch")
@@ -81,18 +81,21 @@ async def create_project(
     spec = spec.extend(evaluator=prepared.source)
 
     options.progress("scoring it as operators will")
-    artefacts = Artefacts.from_spec(spec, converted.weights, base=converted.base)
+    artefacts = Artefacts.from_spec(spec, converted.weights, data=file.data, base=converted.base)
     scores, round_seconds, is_sandboxed = await score_as_operator(artefacts, prepared.trial)
     baseline, plan = spec.measure.average(scores), prepared.plan
     work = _estimate_work(spec.fixed_architecture, plan, round_seconds)
 
-    source, warnings = (options.source or find_source(module)).encode(), list(prepared.warnings)
+    source, warnings = (options.source or find_source(module, options.call)).encode(), list(prepared.warnings)
+    warnings += check_trainability(signature, converted, file, options.metric) + check_adapter(module)
     if len(source) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
         source = b""
         warnings.append("The module's source is left out, because it is longer than 64 KiB.")
     files = {
         ARCHITECTURE: converted.architecture,
         BASE: converted.base,
+        DATA: file.data,
+        metadata.ADAPTER_CONFIG: describe_adapter(module),
         INITIAL: converted.weights,
         PYTHON_EVALUATOR: prepared.source,
         metadata.MODEL_SOURCE: source,

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.sdk.competitions.deadlines import Deadline
@@ -25,6 +25,8 @@ class ContinuousOptions:
     best: float | None = None
     higher_is_better: bool | None = None
     after: int | None = None
+    call: Callable[..., Any] | str | None = None
+    data: Mapping[str, Any] | None = None
     source: str | None = None
     progress: Callable[[str], None] = lambda _step: None
 

@@ -38,6 +38,7 @@ from zarathustra.sdk.continuous.wrapper import Wrapper, write_evaluator
 
 FEW_SAMPLES: Final = 32
 ROUND_SECONDS: Final = 0.5  # the goal for a round whose size the owner leaves open
+LARGE_MODEL_ACTIVATIONS: Final = 2**28  # of one call in torch, which keeps them for gradients
 SAMPLE_BYTES: Final = 4 * 2**20
 FEW_COLUMNS: Final = 16  # so few are features with their own units, and not the points of a field
 TINY: Final = 1e-8
@@ -133,7 +134,9 @@ def _prepare_training(file: OwnFile, signature: Signature, metric: Metric | None
     try:
         sample = _generate_sample(file, rows) if file.find_function("generate") else []
         with file.explaining_errors():
-            batch, flat = [array[:256] for array in sample], TorchModel(signature.model.module, signature.example)
+            # A large model may not fit in memory on more samples than the evaluator passes.
+            count = min(256, max(FEW_SAMPLES, rows))
+            batch, flat = [array[:count] for array in sample], TorchModel(signature.model.module, signature.example)
             if batch and signature.is_plain and (loss := supervised.choose_training_loss(flat, batch, metric)):
                 settings = {"TRAINING_LOSS": loss.value}
     except Invalid as error:
@@ -176,7 +179,9 @@ def _add_metric(
     data = generate_arrays(file, FEW_SAMPLES)
     seconds, samples = (time.thread_time() - started) / FEW_SAMPLES, limits.LARGE_ROUND
     while samples > FEW_SAMPLES and (
-        samples * seconds > ROUND_SECONDS or not limits.fits_budget(architecture, Effort(samples, MIN_ROUNDS))
+        (architecture.has_compact_base and samples * architecture.activations > LARGE_MODEL_ACTIVATIONS)
+        or samples * seconds > ROUND_SECONDS
+        or not limits.fits_budget(architecture, Effort(samples, MIN_ROUNDS))
     ):
         samples //= 2
     return supervised.add_evaluate(file, model, data, metric, int(declared.get("SAMPLES", samples)))

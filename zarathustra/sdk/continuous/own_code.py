@@ -19,6 +19,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.messages import RoundJob
@@ -36,6 +37,7 @@ class OwnFile:
 
     path: Path
     source: str
+    data: bytes = b""  # a data set, which `evaluate` and `generate` get as their third argument
 
     @cached_property
     def tree(self) -> ast.Module:
@@ -60,7 +62,15 @@ class OwnFile:
         """Run the file with the randomness of the round with this key, and return `work(its globals, rng)`."""
         job = RoundJob(key, 1, None, SEEDED_CALL, has_goal=True)  # other formats cannot import `random`
         with self.explaining_errors():
-            return program.call_evaluator(job, lambda rng: work(self.execute(), rng))
+            return program.call_evaluator(job, lambda rng: work(self._bind_data(self.execute()), rng))
+
+    def _bind_data(self, names: dict[str, Any]) -> dict[str, Any]:
+        def bind(function: Callable[..., Any]) -> Callable[..., Any]:
+            return lambda *args: function(*args, read_arrays(self.data))
+
+        if not self.data:
+            return names
+        return names | {name: bind(names[name]) for name in ("evaluate", "generate") if name in names}
 
     @contextmanager
     def explaining_errors(self) -> Iterator[None]:

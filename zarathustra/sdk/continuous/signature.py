@@ -111,8 +111,6 @@ class Signature:
     def _unused_module(self) -> nn.Module:
         """The module before the trial, whose caches would hide weights. If its first call sets it up, the one after."""
         source, used = self.model.source, self.model.module
-        if any(map(nn.parameter.is_lazy, source.parameters())):
-            return used
         fresh = TorchModel(source, self.model.example)
         if compute_checksums(fresh.module.state_dict()) != compute_checksums(used.state_dict()):
             return used

@@ -33,13 +33,13 @@ TO_LOGITS: Final = {
 }
 EVALUATE: Final = '''
 
-def evaluate(model, rng):
+def evaluate(model, rng{data}):
     """Return the model's {label} on new samples."""
     import numpy as np
 
     from zarathustra.scoring.metrics import EXACT_LOSSES, WHOLE_ROUND
 
-    {unpacking} = generate(rng, {samples})
+    {unpacking} = generate(rng, {samples}{data})
     count, outputs = len(target), model(*inputs).reshape(-1, {width})
     outputs, target = {outputs}, np.asarray(target, float).reshape(len(outputs), -1)
     return {result}
@@ -76,6 +76,7 @@ def add_evaluate(evaluator: OwnFile, model: TorchModel, data: Sequence[Array], m
         label=metric.label,
         unpacking="inputs, target" if isinstance(generated[0], tuple) else "*inputs, target",
         samples=samples,
+        data=", data" if evaluator.data else "",
         width=outputs[0].size if metric.is_regression else outputs.size // data[-1].size,
         outputs=TO_LOGITS.get(loss, "outputs"),
         result=f"({expression}).reshape(count, -1).mean(axis=1)" if metric.is_mean_loss else expression,

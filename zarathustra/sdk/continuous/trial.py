@@ -87,7 +87,7 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> Operator
     Raises Invalid if that fails, or if the score differs from the one in torch.
     """
     files = artefacts.architecture, artefacts.evaluator, artefacts.parameters
-    job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=trial.seed, base=artefacts.base)
+    job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=trial.seed, data=artefacts.data, base=artefacts.base)
     started = time.monotonic()
     try:
         async with Scorer() as scorer:

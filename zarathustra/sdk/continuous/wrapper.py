@@ -9,6 +9,7 @@ from typing import Final
 from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.formats.versions import DECLARATION, GOAL_DECLARATION
 from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.store.unixfs import compute_cid
 
 RESERVED: Final = re.compile(r"\b(SAMPLES|CALLS|LOSS_RANGE|DIFFERENCE_RANGE|LEVEL|TRAINING_LOSS|HANDLES_NON_FINITE)\b")
 FUTURE: Final = re.compile(r"(?m)^from __future__ import [\w, ]+(?:#.*)?\r?\n")
@@ -22,15 +23,15 @@ ZARATHUSTRA_SCORE = {scale}
 {settings}
 {adapter}
 
-def _scaled_losses(model, rng):
+def _scaled_losses(model, rng{data}):
     """Return each sample's distance from the best value, times the scale."""
-    result = own_evaluate({model}, rng)
+    result = own_evaluate({model}, rng{data})
     values = _np.array(result[ZARATHUSTRA_SCORE["name"]] if isinstance(result, dict) else result, float, ndmin=1)
     values = values.reshape(len(values), -1).mean(axis=1){clip}
     return (values - ZARATHUSTRA_SCORE["best"]) * ZARATHUSTRA_SCORE["scale"]
 
 
-def evaluate(model, rng):
+def evaluate(model, rng{data}):
     return {result}
 '''
 
@@ -49,17 +50,21 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     """Return the file to publish. Its first line declares the format, so the owner's lines move down by one."""
     # The wrapper defines these names again, and the owner's code must keep its own values.
     own = re.sub(r"(?m)^def +evaluate\b", "def own_evaluate", RESERVED.sub(r"OWN_\1", evaluator.source))
+    settings, data = dict(wrapper.settings), ""
+    if evaluator.data:
+        own = re.sub(r"""(?<!["'])\bDATA\b""", "OWN_DATA", own)
+        settings["DATA"], data = compute_cid(evaluator.data), ", data"
     scale = {name: value for name, value in asdict(wrapper.scale).items() if value is not None}
     added = WRAPPER.format(
         scale=json.dumps(scale, ensure_ascii=False),
         settings="\n".join(
-            f"{name} = {json.dumps(value) if isinstance(value, str) else value}"
-            for name, value in wrapper.settings.items()
+            f"{name} = {json.dumps(value) if isinstance(value, str) else value}" for name, value in settings.items()
         ),
         adapter=wrapper.adapter,
         model="_adapt(model)" if wrapper.adapter else "model",
         clip="" if wrapper.highest_loss is None else f".clip(max={wrapper.highest_loss!r})",
-        result=_write_result(wrapper),
+        data=data,
+        result=_write_result(wrapper, f"_scaled_losses(model, rng{data})"),
     )
     source = own.replace(DECLARATION, "").replace(GOAL_DECLARATION, "").rstrip() + added
     declaration = DECLARATION if wrapper.scale.goal is None else GOAL_DECLARATION
@@ -67,8 +72,7 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     return "".join([*FUTURE.findall(source), f"{declaration}\n", FUTURE.sub("", source)]).encode()
 
 
-def _write_result(wrapper: Wrapper) -> str:
-    losses = "_scaled_losses(model, rng)"
+def _write_result(wrapper: Wrapper, losses: str) -> str:
     if wrapper.scale.goal is not None:
         return f"-_np.arcsinh({losses}.mean())"
     return losses if "LOSS_RANGE" in wrapper.settings else f"-{losses}.mean()"

@@ -23,6 +23,7 @@ from zarathustra.legacy.torch_converter.convert import to_torch
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.local import LocalEvaluator
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PYTHON_EVALUATOR
+from zarathustra.sdk.projects.folder import DATA as DATA_FILE
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 
 ModuleT = TypeVar("ModuleT", bound=nn.Module)
@@ -48,7 +49,8 @@ def load_module(folder: str | PathLike[str]) -> nn.Module:
 def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     """Load a project's champion into an instance of the owner's class, and return it in evaluation mode.
 
-    This also restores the fixed tensors, such as random buffers, which a submission must not change.
+    This also restores the fixed tensors, such as random buffers, which a submission must not change. It warns if
+    the module computes something else than the project's model, unless the owner used `call=` or keyword arguments.
 
     Args:
         module: An instance of the class that the owner passed to `create_continuous`.
@@ -63,7 +65,9 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     from zarathustra.converters.modules import load_weights  # needs the extra `torch`
 
     load_weights(module, *_read_model(folder))
-    return module.eval()
+    module.train()  # layers drop what they have cached from the old weights
+    module.eval()
+    return module
 
 
 def generate_data(
@@ -94,7 +98,8 @@ def generate_data(
         raise Invalid(Reason.BAD_EVALUATOR, why)
     if n < 1:
         raise Invalid(Reason.BAD_ARGUMENT, "the number of samples must be at least 1")
-    evaluator = LocalEvaluator(parse_architecture(_read(folder, ARCHITECTURE)), source, is_trusted=trust_owner)
+    data = _read(folder, DATA_FILE) if Path(folder, DATA_FILE).exists() else b""
+    evaluator = LocalEvaluator(parse_architecture(_read(folder, ARCHITECTURE)), source, data, is_trusted=trust_owner)
     try:
         arrays = _generate(evaluator, n, seconds)
     except Retry as error:

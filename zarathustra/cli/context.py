@@ -35,7 +35,7 @@ from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.settings import Secret, load_settings, setting
-from zarathustra.sdk.accounts.profiles import Profile, load_profile, read_password
+from zarathustra.sdk.accounts.profiles import Profile, is_account_named, load_profile, read_password
 from zarathustra.sdk.accounts.sign_ins import find_class_profile, has_switched_profile
 from zarathustra.sdk.network.config import Network, NetworkFile, load_network, load_network_file
 from zarathustra.sdk.operators.key_folder import KeyFolder
@@ -310,7 +310,8 @@ def _add_account_options(command: F, *, is_required: bool) -> F:
 
 def is_account_explicit() -> bool:
     """Return whether the user has named the current command's account, which a join link then does not sign out."""
-    return _has_key_option() or has_switched_profile(click.get_current_context().find_root().params.get("profile"))
+    name = click.get_current_context().find_root().params.get("profile")
+    return _has_key_option() or is_account_named(name) or has_switched_profile(name)
 
 
 def _has_key_option() -> bool:

@@ -25,6 +25,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 KEY_LENGTH: Final = 32
 CHECKSUM_LENGTH: Final = 3  # makes 100 bytes with the key and the signature, so base32 needs no padding
 CODE_PATTERN: Final = re.compile(r"join-([0-9]{1,13})-([a-z2-7]{160})")
+NAME_SUFFIX: Final = re.compile(r"(?:&|&amp;|%26)name(?:=|%3d)[^#&]*$")
 LINK_PATTERN: Final = re.compile(
     r"[\W_]*(?P<website>https?://[^#?]+)/projects/[0-9]+/enter"
     r"(?:[^#]*#|[^#]*?%23)"  # mail scanners can escape the `#`, and the rest of the fragment with it
@@ -87,8 +88,11 @@ def _match_link(text: str) -> re.Match[str]:
 
 
 def parse_join_code(text: str) -> JoinCode:
-    """Parse a code, ignoring case and the line breaks that mail programs add. Raises Invalid(BAD_KEY)."""
-    found = CODE_PATTERN.fullmatch("".join(text.lower().split()))
+    """Parse a code, ignoring case and the line breaks that mail programs add. Raises Invalid(BAD_KEY).
+
+    A link's part after the `#` is a code too, even if it ends in the student's name.
+    """
+    found = CODE_PATTERN.fullmatch(NAME_SUFFIX.sub("", "".join(text.lower().split())))
     if found is None:
         raise Invalid(Reason.BAD_KEY, "this is not a whole join code: expected `join-PROJECT-` and 160 more characters")
     content = b32decode(found[2].upper())[:-CHECKSUM_LENGTH]

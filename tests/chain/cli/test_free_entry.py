@@ -38,6 +38,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.accounts.profiles import load_profile
 from zarathustra.sdk.competitions.creating.next_round import fetch_finished_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
@@ -359,6 +360,21 @@ async def links(network, tmp_path, monkeypatch) -> AsyncIterator[dict[tuple[str,
         yield found
 
 
+async def test_named_account_is_never_signed_out(network, links, monkeypatch):
+    await network.run("lab", f"--profile ben account join {links['Ben', 1]}")
+    await asyncio.to_thread(join, links["Ada", 1])
+    submit = "submission submit 1 good.txt"
+    assert "may be somebody else's" in await network.run("lab", submit, status=1)
+    assert "signed in as Ben" in await network.run("lab", f"--profile ben {submit}")
+    await asyncio.to_thread(Zarathustra.from_profile("ben").project(1).submit, "good.txt")
+    for variable, value in {"ZARATHUSTRA_PROFILE": "ben", "ZARATHUSTRA_KEY_FILE": load_profile("ben").key_file}.items():
+        with monkeypatch.context() as environment:
+            environment.setenv(variable, str(value))
+            project = Zarathustra.from_profile().project(1)
+            chosen = await asyncio.to_thread(CliRunner().invoke, cli, "submission choose 1")
+        assert (chosen.exit_code, project.network.is_account_explicit) == (0, True)
+
+
 async def test_students_on_a_shared_computer_submit_only_as_themselves(network, links):
     async def run(command: str, status: int = 0) -> str:
         return await network.run("lab", command, status=status)
@@ -398,6 +414,7 @@ async def test_students_on_a_shared_computer_submit_only_as_themselves(network, 
     assert "you are not signed in" in await run("submission submit 2 good.txt", 1)
     assert "signed in as Ben" in await run("submission submit 1 good.txt")
     assert await list_entered() == [("Ada", 1), ("Ben", 1), ("Ada", 2)]
+    assert (await run("project list")).split()[-1] == "2"  # the entries of the oldest project
     profile = joined.partition("with the profile ")[2].split()[0]
     assert "signed in as Ada" in await run(f"--profile {profile} submission choose 1")
 

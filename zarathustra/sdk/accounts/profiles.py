@@ -103,6 +103,11 @@ def select_profile(config: Config, name: str | None) -> str:
     return name or _read_variable(PROFILE_VARIABLE) or config.use
 
 
+def is_account_named(profile_name: str | None) -> bool:
+    """Return whether `profile_name` or an environment variable selects the account, instead of the active profile."""
+    return bool(profile_name or _read_variable(PROFILE_VARIABLE) or _read_variable(VARIABLES["key_file"]))
+
+
 def _read_variable(name: str) -> str:
     try:
         return unquote(os.environ.get(name, ""))

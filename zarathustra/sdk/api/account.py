@@ -17,7 +17,7 @@ from zarathustra.sdk.accounts.backup import BACKUP_FILE, load_secret, save_profi
 from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.accounts.gasless import find_undelivered_prize, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
+from zarathustra.sdk.accounts.profiles import Profile, find_folder, is_account_named, load_profile
 from zarathustra.sdk.accounts.rewards import Reward, fetch_withheld_rewards, release_due_rewards
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, find_class_profile, finish_sign_in
 from zarathustra.sdk.api.connection import Connection, run_sync
@@ -63,6 +63,7 @@ class Zarathustra(Connection):
         """
         account = cls._open(load_profile(name), ask)
         account._profile_name = name
+        account._is_named = is_account_named(name)
         return account
 
     @classmethod
@@ -97,6 +98,7 @@ class Zarathustra(Connection):
     ) -> "Zarathustra":
         account = cls(file.network, profile, TicketFolder(find_folder() / "tickets"), ask, door)
         account._network_file = file
+        account._is_named = is_account_named(None)
         return account
 
     def __repr__(self) -> str:
@@ -154,7 +156,10 @@ class Zarathustra(Connection):
         """
         number = ProjectId(parse_number(project_id, "a project", MAX_PROJECT))
         class_profile = None if self._door else find_class_profile(self._profile.key_file, number)
-        account = Zarathustra(self.settings, class_profile, self._tickets, self._ask) if class_profile else self
+        if class_profile is None:
+            return ProjectHandle(self, number)
+        account = Zarathustra(self.settings, class_profile, self._tickets, self._ask)
+        account._is_named = self._is_named
         return ProjectHandle(account, number)
 
     def publish(

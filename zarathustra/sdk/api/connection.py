@@ -47,6 +47,7 @@ class Connection:
         self._door = door
         self._key: EcdsaSecretKey | None = None
         self._profile_name: str | None = None
+        self._is_named = True  # False for an account that is merely the active profile's
         self._network_file: NetworkFile | None = None
 
     @property
@@ -58,7 +59,7 @@ class Connection:
     def is_account_explicit(self) -> bool:
         """Whether the caller has named this account, so that another student's join link does not sign it out."""
         is_from_profile = self._door is None and self._profile.key_file is not None
-        return not is_from_profile or has_switched_profile(self._profile_name)
+        return self._is_named or not is_from_profile or has_switched_profile(self._profile_name)
 
     def create_key(self) -> None:
         """Generate a key, and save it in the profile."""

@@ -5,7 +5,7 @@ from urllib.parse import quote
 import pytest
 
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, finish_sign_in, load_sign_ins
-from zarathustra.signing.join_codes import JoinCode, parse_join_link, parse_link_name
+from zarathustra.signing.join_codes import JoinCode, parse_join_code, parse_join_link, parse_link_name
 from zarathustra.signing.keys import EcdsaSecretKey
 
 SITE = "https://ml.example.org"
@@ -22,6 +22,13 @@ def test_link_survives_mail_programs(name):
     changed = [f"<{link}>.", f"({link}),", f"{link[:70]}\n{link[70:]}", link.replace("&", "&amp;")]
     for text in link, *changed, f"{page}%23{fragment}", f"{page}%23{quote(fragment)}", f"{page}?from=mail#{fragment}":
         assert (parse_join_link(text), parse_link_name(text)) == ((SITE, code), name)
+
+
+@pytest.mark.parametrize("name", ["", "Ada Okafor", "李 #1 & 50%25"])
+def test_end_of_a_link_is_a_join_code(name):
+    fragment = (code := build_code(3, 1)).to_link(SITE, name).partition("#")[2]
+    for text in fragment, quote(fragment), fragment.replace("&", "&amp;"):
+        assert parse_join_code(text) == code
 
 
 def test_name_cannot_control_the_terminal():

@@ -37,5 +37,11 @@ def validate_server(*, is_elsewhere: bool) -> None:
     if is_elsewhere or sys.platform != "linux":
         click.echo(f"warning: {UNCHECKED}.", err=True)
     elif problem := find_server_problem():
-        advice = "Nothing was paid or written. If the services will run on another machine, add --other-server"
+        advice = "Nothing was paid. If the services will run on another machine, add --other-server"
         raise Invalid(Reason.SANDBOX_UNAVAILABLE, f"{problem}. {advice}")
+
+
+def warn_about_server(*, is_elsewhere: bool) -> None:
+    """Warn if the services could not start on this machine. Commands that stake nothing go on."""
+    if not is_elsewhere and (problem := find_server_problem()):
+        click.echo(f"warning: The services cannot run here: {problem}. {UNCHECKED}.", err=True)

@@ -86,6 +86,9 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     causes = "RPC URL 2.*rejects the API key.*URL 3.*another chain.*URL 4.*URL 5.*cannot reach.*URL 6"
     assert re.match(causes, failed["error"]["details"]["ETH_RPC_URLS"])
     await asyncio.to_thread(run, *init, node, status=2)  # there is no terminal to confirm in
+    with monkeypatch.context() as kernel:
+        kernel.setattr("zarathustra.sandbox.support.has_landlock", lambda: False)
+        assert "no Landlock" in (await asyncio.to_thread(run, *init, node, "--yes", status=1))["error"]["message"]
     assert await fetch_balance(owner) == 211 * 10**16
 
     done = await asyncio.to_thread(run, *init, node, "--yes")
@@ -97,7 +100,9 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     assert {"FORMATS='float32'", "ETH_RPC_URLS_FILE='/run/zarathustra/eth-rpc-urls'"} <= {*files["compose.env"].split()}
 
     left = await fetch_balance(owner)
-    again = await asyncio.to_thread(run, *init)
+    with monkeypatch.context() as kernel:  # a run that stakes nothing only warns
+        kernel.setattr("zarathustra.sandbox.support.has_landlock", lambda: False)
+        again = await asyncio.to_thread(run, *init)
     assert ("stake" in again, again["topics"], await fetch_balance(owner)) == (False, [], left)
     assert {path.name: path.read_text() for path in (tmp_path / "keys").iterdir()} == files
 

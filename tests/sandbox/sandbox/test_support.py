@@ -41,7 +41,6 @@ def test_project_with_a_python_evaluator_is_checked_with_one_notice(tmp_path):
         ("services.evaluator", {"ALLOW_NO_LANDLOCK": "true", "CUDA": "true"}),
         ("zarathustra.cli operator check-server", {}),
         ("zarathustra.cli operator init --yes", {}),
-        (CREATE, {}),
     ],
 )
 def test_server_is_refused_before_anything_is_written(command, settings, tmp_path):
@@ -51,9 +50,10 @@ def test_server_is_refused_before_anything_is_written(command, settings, tmp_pat
     assert list(tmp_path.iterdir()) == []
 
 
-def test_network_for_another_server_is_written_with_a_reminder(tmp_path):
-    done = run_without_landlock(f"{CREATE} --other-server", tmp_path)
-    assert "operator check-server" in done.stderr
+@pytest.mark.parametrize(("option", "warns"), [("", True), ("--other-server", False)])
+def test_network_folder_is_written_with_a_warning(option, warns, tmp_path):
+    done = run_without_landlock(f"{CREATE} {option}", tmp_path)
+    assert (done.returncode, "Landlock" in done.stderr) == (0, warns)
     assert (tmp_path / "ml.example.org" / "compose.yaml").is_file()
 
 

@@ -27,7 +27,7 @@ from zarathustra.cli.context import ADDRESS, FILE, Account, Steps, json_option, 
 from zarathustra.cli.help_layout import SectionedCommand
 from zarathustra.cli.hosting import image_option, normalize_domain
 from zarathustra.cli.reader.config import adopt_network
-from zarathustra.cli.server_check import other_server_option, validate_server
+from zarathustra.cli.server_check import other_server_option, warn_about_server
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
@@ -108,7 +108,7 @@ def create(
             if one.name in PUBLIC_OPTIONS and context.get_parameter_source(one.name) is ParameterSource.COMMANDLINE:
                 raise click.UsageError(f"{one.opts[0]} is only for a public chain")
         address = build_address(domain, options)
-        validate_server(is_elsewhere=options["other_server"])
+        warn_about_server(is_elsewhere=options["other_server"])
         create_private(address, parameters, ":".join(options["image"]), steps)
     elif any(options[name] for name in ADDRESS_OPTIONS):
         raise click.UsageError("the options for a certificate and a reverse proxy are only for --chain private")
@@ -118,7 +118,7 @@ def create(
         raise click.UsageError("a public chain needs an account: run `zarathustra config init`, or pass --key-file")
     else:
         founding = _build_founding(normalize_domain(domain), account, options)
-        validate_server(is_elsewhere=options["other_server"])
+        warn_about_server(is_elsewhere=options["other_server"])
         _create_public(founding, account, parameters, steps, options)
 
 

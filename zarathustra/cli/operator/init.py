@@ -29,7 +29,7 @@ from zarathustra.cli.operator.stake import parse_stake, read_stake_token, run_wi
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.reader.config import NETWORK_SOURCE, adopt_network, find_or_create_profile, private_option
 from zarathustra.cli.running import read
-from zarathustra.cli.server_check import other_server_option, validate_server
+from zarathustra.cli.server_check import other_server_option, validate_server, warn_about_server
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.reasons import Reason
@@ -123,9 +123,16 @@ def init(folder: Path | None, wait: bool, yes: bool, as_json: bool, **options: A
     login in the KAFKA_… variables of docs/reference/settings.md.
     """
     require_package("aiokafka")
-    validate_server(is_elsewhere=options["other_server"] or options["platform"] == "kubernetes")
-    setup = _open_setup(folder or Path("my-operator"), Steps(as_json=as_json), options)
+    folder = folder or Path("my-operator")
+    is_elsewhere = options["other_server"] or options["platform"] == "kubernetes"
+    may_be_registered = folder.exists()
+    if not may_be_registered:
+        validate_server(is_elsewhere=is_elsewhere)  # before any key is created
+    setup = _open_setup(folder, Steps(as_json=as_json), options)
     costs, upload = setup.check(is_waiting=wait)
+    if may_be_registered:
+        check_kernel = validate_server if costs.is_due else warn_about_server
+        check_kernel(is_elsewhere=is_elsewhere)
     setup.show_plan(costs, upload)
     if (costs.is_due or upload) and not yes:
         if as_json or not sys.stdin.isatty():

@@ -1,4 +1,4 @@
-"""Tests that `project close` asks before it ends a project, and that a script is never asked."""
+"""Tests that `project close` asks only on a terminal, and only before it ends other people's entries."""
 
 from functools import partial
 from inspect import unwrap
@@ -12,13 +12,20 @@ from zarathustra.cli.owner import escrow
 
 
 @pytest.mark.parametrize(
-    ("is_terminal", "yes", "answer", "is_closed"),
-    [(True, False, "\n", False), (True, False, "y\n", True), (True, True, "", True), (False, False, "", True)],
+    ("ends_entries", "is_terminal", "yes", "answer", "is_closed"),
+    [
+        (True, True, False, "\n", False),
+        (True, True, False, "y\n", True),
+        (True, True, True, "", True),
+        (True, False, False, "", True),
+        (False, True, False, "", True),
+    ],
 )
-def test_terminal_user_must_agree_to_what_closing_ends(monkeypatch, is_terminal, yes, answer, is_closed):
+def test_terminal_user_must_agree_to_what_closing_ends(monkeypatch, ends_entries, is_terminal, yes, answer, is_closed):
     sent = []
+    results = {escrow.describe_closing: "Its entries will never be graded.", escrow.would_end_entries: ends_entries}
     monkeypatch.setattr(escrow, "sys", SimpleNamespace(stdin=SimpleNamespace(isatty=lambda: is_terminal)))
-    monkeypatch.setattr(escrow, "read", lambda *_: "Its entries will never be graded.")
+    monkeypatch.setattr(escrow, "read", lambda _network, work: results[work.func])
     monkeypatch.setattr(escrow, "send_call", lambda *call, **_: sent.append(call))
     monkeypatch.setattr(escrow, "keep_champion", lambda *_: None)
     close = partial(unwrap(escrow.close.callback), 1, yes, network=None, as_json=False)

@@ -1,5 +1,6 @@
 """Searches contract events by submission, account or operator."""
 
+from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterable, Sequence
 from itertools import takewhile
 from typing import Final, NamedTuple, TypeVar
@@ -16,6 +17,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.events import (
     ClaimEntered,
     Credited,
+    EntriesChosen,
     Fact,
     MetadataChanged,
     ModelRegistered,
@@ -104,6 +106,21 @@ class EventSearch:
             holdout, ("ModelRegistered",), first, (_to_topic(project_id), author.rjust(WORD, b"\0"))
         )
         return [_decode_as(ModelRegistered, holdout, log).commitment for log in logs]
+
+    async def count_entries(
+        self, project_id: ProjectId, first: BlockNumber, *, is_by_invitation: bool
+    ) -> dict[Address, int]:
+        """Count each author's registered entries in a competition. An invited author's choice replaces the others."""
+        holdout = self._deployment.find_holdout(project_id)
+        if holdout is None:
+            return {}
+        topics = (_to_topic(project_id),)
+        if is_by_invitation:
+            logs = await self._scan(holdout, ("EntriesChosen",), first, topics)
+            choices = (_decode_as(EntriesChosen, holdout, log) for log in logs)
+            return {choice.author: len(choice.commitments) for choice in choices}
+        logs = await self._scan(holdout, ("ModelRegistered",), first, topics)
+        return Counter(_decode_as(ModelRegistered, holdout, log).author for log in logs)
 
     async def find_reward(self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber) -> Wei:
         """Return the reward that was paid or withheld for a submission in the block that settled it; 0 if none was."""

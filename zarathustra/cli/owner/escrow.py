@@ -16,7 +16,7 @@ from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.sdk.competitions.host.closing import close_project, describe_closing
+from zarathustra.sdk.competitions.host.closing import close_project, describe_closing, would_end_entries
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
@@ -61,7 +61,7 @@ def _parse_amount(option: str, text: str, token: Token) -> Wei:
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation. Without a terminal, it never asks.")
+@click.option("--yes", is_flag=True, help="Do not ask before ending other people's entries. Only a terminal is asked.")
 @call_options
 def close(project_id: int, yes: bool = False, **options: Any) -> None:
     """Stop accepting submissions. Queued ones are still evaluated and paid.
@@ -71,7 +71,8 @@ def close(project_id: int, yes: bool = False, **options: Any) -> None:
     """
     effect = read(options["network"], partial(describe_closing, project_id=ProjectId(project_id)))
     click.echo(wrap(effect, indent=0), err=True)
-    if sys.stdin.isatty() and not (yes or options["as_json"]):
+    may_ask = sys.stdin.isatty() and not (yes or options["as_json"])
+    if may_ask and read(options["network"], partial(would_end_entries, project_id=ProjectId(project_id))):
         click.confirm("close it", abort=True, err=True)
     send_call("closed", project_id, close_project, **options)
     keep_champion(options["network"], ProjectId(project_id))

@@ -13,13 +13,14 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import Project, Submission
-from zarathustra.core.types import Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata, restore_terms
 from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
 from zarathustra.sdk.network.client import Reader
 
 MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
 METADATA_SECONDS: Final = 5.0  # timeout: unavailable metadata must not hide the project
+COUNT_SECONDS: Final = 10.0  # timeout: a provider may need thousands of requests for an old competition's logs
 NO_TERMS: Final = Metadata(title="")
 
 
@@ -52,10 +53,13 @@ class Listing:
     baseline_test_score: Micro | None = None  # once operators have scored a competition's baseline on the test set
     updated_at: int | None = None  # Unix time of the latest edit or announcement; always None in `list_projects`
     announcement: str = ""  # the latest one
+    registered: int | None = None  # a competition's entries; only in `list_projects`, and if the node serves its logs
 
     @property
     def entries(self) -> int:
-        """The number of submissions that contributors have made."""
+        """The number of submissions that contributors have made, or a competition's `registered` entries."""
+        if self.registered is not None:
+            return self.registered
         return self.project.submission_count - 1 - (self.competition.details.checks if self.competition else 0)
 
     def format_amount(self, amount: Wei) -> str:
@@ -144,9 +148,28 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
             await _find_competition(reader, project_id),
             await reader.tokens.fetch(project.params.token),
         )
-        return Listing(project_id, project, metadata, competition=competition, token=token)
+        counts = await find_entry_counts(reader, project_id, project, competition) if competition else None
+        registered = None if counts is None else sum(counts.values())
+        return Listing(project_id, project, metadata, competition=competition, token=token, registered=registered)
 
     return list(await asyncio.gather(*map(fetch_summary, reversed(latest))))
+
+
+async def find_entry_counts(
+    reader: Reader, project_id: ProjectId, project: Project, competition: Competition
+) -> dict[Address, int] | None:
+    """Return the number of each author's entries in a competition, or None if its logs cannot be read quickly."""
+    if competition.has_check and not competition.details.has_entries:  # earlier contracts lack that flag
+        return {}
+    with suppress(ZarathustraError, TimeoutError):
+        async with asyncio.timeout(COUNT_SECONDS):
+            search = EventSearch(reader.rpc, reader.deployment)
+            counts = await search.count_entries(
+                project_id, project.created_at, is_by_invitation=competition.is_by_invitation
+            )
+            are_logs_pruned = competition.details.has_entries and not counts
+            return None if are_logs_pruned else counts
+    return None
 
 
 async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project) -> Metadata | None:

@@ -8,7 +8,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.projects.listing import find_metadata
+from zarathustra.sdk.projects.listing import find_entry_counts, find_metadata
 
 
 async def close_project(client: Client, project_id: ProjectId) -> Receipt:
@@ -48,6 +48,16 @@ async def describe_closing(reader: Reader, project_id: ProjectId) -> str:
     else:
         entries = "Its entries will never be scored, ranked or graded."
     return f"Closing {name} ends its competition for good, {ending}. {entries}"
+
+
+async def would_end_entries(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether closing a project may end other people's entries. A continuous project's queue is still paid."""
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.deadline or competition.phase.is_over or competition.has_data:
+        return False
+    project = await reader.market.fetch_project(project_id)
+    counts = await find_entry_counts(reader, project_id, project, competition)
+    return counts is None or any(author != project.owner for author in counts)
 
 
 def describe_cancel_period(competition: Competition) -> str:

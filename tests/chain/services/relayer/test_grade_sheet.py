@@ -13,9 +13,10 @@ from zarathustra.formats.metadata import set_host_grades
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
 from zarathustra.relaying.responses import Evidence
-from zarathustra.sdk.competitions.host.closing import describe_closing
+from zarathustra.sdk.competitions.host.closing import describe_closing, would_end_entries
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.invitations import invite
+from zarathustra.sdk.projects.listing import list_projects
 from zarathustra.sdk.publishing.folders import LocalProject, declare_grading
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -57,6 +58,24 @@ async def test_new_class_explains_each_gap_and_refuses_another_file(prepared, tm
         assert "not the entry that the student registered" in swapped.note
 
 
+async def test_inviting_again_on_a_second_machine_keeps_the_warning_about_ids(prepared, tmp_path, monkeypatch):
+    artefacts = replace(prepared.artefacts, metadata=set_host_grades(prepared.artefacts.metadata, host_grades=True))
+    contest = await add_release_key(replace(prepared, artefacts=artefacts)).publish(CLASS)
+    (roster := tmp_path / "roster.csv").write_text("Name,Student ID\nAda,401")
+    async with run_relayer(contest) as running:
+        host = open_host(contest, running.url)
+        await running.client.put_labels(1, LABELS)
+        monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "first"))
+        await enter(running, (await invite(host, 1, roster))[0], GOOD)
+        await running.work()
+        for machine, warnings in ("first", 0), ("second", 2):
+            monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / machine))
+            notices = []
+            await invite(host, 1, roster, notify=notices.append)
+            await fetch_grades(host, 1, roster, notify=notices.append)
+            assert sum("no record" in notice.text for notice in notices) == warnings
+
+
 async def test_earlier_class_keeps_its_links_and_rules_and_its_ending_is_named(prepared):
     contest = await add_release_key(prepared).publish(CLASS)
     async with run_relayer(contest) as running:
@@ -64,11 +83,15 @@ async def test_earlier_class_keeps_its_links_and_rules_and_its_ending_is_named(p
         await running.client.put_labels(1, LABELS)
         [ada] = await invite(host, 1, ["Ada"], website="https://ml.example.org")
         assert ada.link == f"https://ml.example.org/projects/1/enter#{ada.code}"
+        assert not await would_end_entries(host.reader, 1)
         await enter(running, ada, GOOD)
         await running.work()
         assert "never be scored" in await describe_closing(host.reader, 1)
+        assert await would_end_entries(host.reader, 1)
+        assert [listing.entries for listing in await list_projects(host.reader, limit=1)] == [1]
         await contest.warp((await contest.fetch()).deadline + 30 * DAY)
         await contest.keep("skip")
+        assert not await would_end_entries(host.reader, 1)
         [row] = await fetch_grades(host, 1, ["Ada"], test_set=contest.test_set, late={"Ada": GOOD})
         assert (row.final_score, row.late_score is not None) == (None, True)
         assert "No score will come, because the time for releasing" in row.note

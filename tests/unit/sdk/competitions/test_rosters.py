@@ -7,6 +7,7 @@ import pytest
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.spreadsheets import escape_cell
+from zarathustra.sdk.competitions.host.grading import to_file_stem
 from zarathustra.sdk.competitions.host.roster_keys import NO_NAMES, ROW_NUMBERS, assign_earlier_keys, assign_keys
 from zarathustra.sdk.competitions.host.roster_records import load_record
 from zarathustra.sdk.competitions.host.roster_rows import Person, parse_roster
@@ -233,6 +234,18 @@ def test_machine_without_the_record_warns_that_ids_are_unchecked(invite):
     assert "no record" in empty.check_without_record(read(by_id).people)[0]
     assert not empty.check_without_record(read("Name,Email\nBo Li,b@x.org").people)
     assert not invite(by_id).check_without_record(read(by_id).people)
+
+
+def test_partner_without_a_row_gets_a_warning():
+    pair = "Name,Email,Partner email,Parent email\nAl,a@x.org,B@x.org,p@x.org"
+    (warning,) = read(pair).warnings
+    assert "under 'Partner email', such as 'B@x.org'" in warning
+    assert not read(f"{pair}\nBo,b@x.org,a@x.org,q@x.org").warnings
+
+
+def test_file_name_keeps_combining_marks_but_no_path():
+    stems = {"प्रिया शर्मा": "प्रिया-शर्मा", "கவிதா": "கவிதா", "../Lee, Zoe\u0308": "Lee-Zoe\u0308", "/": "unknown"}
+    assert {name: to_file_stem(name) for name in stems} == stems
 
 
 def test_formulas_are_escaped_and_other_text_is_not():

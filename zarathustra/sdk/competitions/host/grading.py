@@ -1,6 +1,6 @@
 """Grades a class with the host's local files. `project grades` and the Python API share this."""
 
-import re
+import unicodedata
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
@@ -69,7 +69,7 @@ class _EntrySaver:
     counts: Counter[str] = field(default_factory=Counter)
 
     def __call__(self, grade: Grade, entry: bytes) -> None:
-        name = re.sub(r"\W+", "-", grade.name)[:MAX_NAME_LENGTH].strip("-") or "unknown"
+        name = to_file_stem(grade.name)
         stem, suffix = f"{name}-{str(grade.account)[:10]}", ".safetensors"  # the account tells namesakes apart
         self.counts[stem] += 1
         if self.sample:
@@ -79,6 +79,16 @@ class _EntrySaver:
                 entry, suffix = restore_predictions(self.spec, self.sample, entry), ".csv"
         number = f"-{self.counts[stem]}" if self.counts[stem] > 1 else ""
         write_file(self.folder / f"{stem}{number}{suffix}", entry)
+
+
+def to_file_stem(name: str) -> str:
+    """Join a name's words with hyphens. Combining marks, such as Indic vowel signs, are part of a word."""
+
+    def is_in_word(character: str) -> bool:
+        return character.isalnum() or character == "_" or unicodedata.category(character).startswith("M")
+
+    words = "".join(character if is_in_word(character) else " " for character in name).split()
+    return "-".join(words)[:MAX_NAME_LENGTH].strip("-") or "unknown"
 
 
 async def _open_saver(reader: Reader, project_id: ProjectId, folder: Path) -> _EntrySaver:

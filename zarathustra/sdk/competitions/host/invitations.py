@@ -73,7 +73,8 @@ async def invite(
     if website and not issuer.is_class:
         raise Invalid(Reason.BAD_ARGUMENT, "a competition with a prize has no join links, as you would know every key")
     keyed = issuer.identify(roster, key)
-    for text in issuer.record.check_absent(keyed.people):
+    unchecked = issuer.record.check_without_record(keyed.people) if issuer.record.is_partial else []
+    for text in (*unchecked, *issuer.record.check_absent(keyed.people)):
         notify(build_warning(text))
     if replace is not None:
         await issuer.replace(find_person(keyed.people, replace))
@@ -208,6 +209,8 @@ async def open_issuer(client: Client, project_id: ProjectId, notify: Notify) -> 
     is_class = not project.params.max_reward
     host_grades = is_class and (await fetch_published_metadata(reader, project)).host_grades
     record = load_record(reader.deployment.chain_id, project_id, competition.seal)
+    if host_grades and competition.details.has_entries and not record.names:
+        record = RosterRecord(record.path, is_partial=True)
     issuer = Issuer(reader, project_id, client.sign, is_class, host_grades, record, notify)
     await issuer.load_revocations()
     return issuer

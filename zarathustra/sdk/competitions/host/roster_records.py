@@ -19,15 +19,20 @@ from zarathustra.sdk.competitions.host.roster_tables import EMAIL
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 
 FORMAT: Final = "roster-record/1"
+PARTIAL_FORMAT: Final = "roster-record/2"  # the same fields, for a record that lacks the first invitations
 
 
 @dataclass(frozen=True)
 class RosterRecord:
-    """The name under which each case-folded key was first invited, and the heading of the latest key column."""
+    """The name under which each case-folded key was first invited, and the heading of the latest key column.
+
+    A record `is_partial` if it was started after students had entered, so their links came from another roster.
+    """
 
     path: Path
     names: Mapping[str, str] = field(default_factory=dict)
     column: str = ""
+    is_partial: bool = False
 
     def list_absent(self, people: Sequence[Person]) -> list[Person]:
         """Return those who were invited with a key that this roster lacks."""
@@ -50,12 +55,13 @@ class RosterRecord:
 
     def check_without_record(self, people: Sequence[Person]) -> list[str]:
         """Return a warning if this machine has no record, and the keys are IDs, which can pass to other students."""
-        if self.names or all(one.key in (one.name, one.email) for one in people):
+        is_complete = bool(self.names) and not self.is_partial
+        if is_complete or all(one.key in (one.name, one.email) for one in people):
             return []
         return [
-            "This machine has no record of whom you invited. If a student's ID has gone to another since then, so has "
-            f"the grade. To have that checked, copy rosters/{self.path.name} from the configuration folder of the "
-            f"machine on which you ran `invite` to {self.path.parent}."
+            "This machine has no record of whom you invited at first. If a student's ID has gone to another since, "
+            f"so has the grade. To have that checked, copy rosters/{self.path.name} from the configuration folder of "
+            f"the machine on which you first ran `invite` to {self.path.parent}."
         ]
 
     def _check_names(self, people: Sequence[Person]) -> Iterator[str]:
@@ -95,7 +101,7 @@ class RosterRecord:
         A recorded name is never replaced, so `grades` warns of a changed name even if `invite` has done so already.
         """
         names = {fold_text(one.key): one.name for one in people} | dict(self.names)
-        document = {"format": FORMAT, "column": column, "names": names}
+        document = {"format": PARTIAL_FORMAT if self.is_partial else FORMAT, "column": column, "names": names}
         self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         replace_file(self.path, json.dumps(document, indent=2).encode(), mode=PRIVATE)
 
@@ -110,9 +116,10 @@ def load_record(chain_id: int, project_id: ProjectId, seal: bytes) -> RosterReco
     path = find_folder() / "rosters" / f"{chain_id}-{project_id}-{seal.hex()[:16]}.json"
     try:
         document = json.loads(path.read_bytes())
-        if document["format"] != FORMAT:
+        if document["format"] not in (FORMAT, PARTIAL_FORMAT):
             raise Invalid(Reason.UNREADABLE, "a later release has recorded whom you invited: upgrade", path=path)
-        return RosterRecord(path, dict(document["names"]), str(document["column"]))
+        is_partial = document["format"] == PARTIAL_FORMAT
+        return RosterRecord(path, dict(document["names"]), str(document["column"]), is_partial)
     except FileNotFoundError:
         return RosterRecord(path)
     except (OSError, ValueError, LookupError, TypeError) as error:

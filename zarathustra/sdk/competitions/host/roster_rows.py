@@ -1,10 +1,12 @@
 """Turns the rows of a roster file into people, with a warning for each row that names no student."""
 
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.earlier_keys import find_earlier_keys
 from zarathustra.sdk.competitions.host.roster_tables import (
     EMAIL,
@@ -19,6 +21,7 @@ from zarathustra.sdk.competitions.host.roster_tables import (
 
 CANVAS_PLACEHOLDERS: Final = ("Points Possible", "Student, Test", "Test Student")
 BLACKBOARD_PREVIEW: Final = "_previewuser"  # ends the username of a teacher's test account
+PARTNERS: Final = re.compile("partner|teammate|member")  # in a heading
 SUMMARY_LABELS: Final = ("total", "sum", "count", "average")
 ROW_LABELS: Final = ("Date", "Points", "Class average")  # of Google Classroom
 
@@ -65,7 +68,20 @@ def parse_roster(raw: bytes) -> Roster:
     warnings += [f"Line {line} is left out, because it names no student: {lines[line][:60]}" for line in skipped]
     wrapped = [line for line, row in rows.items() if any(len(cell.splitlines()) > 1 for cell in row.values())]
     warnings += [f"A quoted cell in line {line} spans several lines. Check that it hides nobody." for line in wrapped]
+    warnings += _check_partners(table, people)
     return Roster(people, replace(table, rows=rows), find_earlier_keys(text), warnings)
+
+
+def _check_partners(table: RosterTable, students: Sequence[Person]) -> Iterator[str]:
+    """Warn of lab partners whose addresses have no row of their own, as on a sign-up sheet for pairs."""
+    listed = {fold_text(student.email) for student in students}
+    for heading in table.headings:
+        if not PARTNERS.search(normalize_heading(heading)):
+            continue
+        addresses = EMAIL.findall(" ".join(table.list_values(heading)))
+        if unlisted := [address for address in addresses if fold_text(address) not in listed]:
+            examples = ", ".join(map(repr, unlisted[:3]))
+            yield f"People under {heading!r}, such as {examples}, get no link or grade without a row of their own."
 
 
 def _list_students(table: RosterTable) -> list[Person]:

@@ -20,3 +20,16 @@ def test_only_misordered_predictions_look_shuffled(name):
 
     entries = outputs, np.ones_like(outputs), outputs[::-1]
     assert [looks_shuffled(split, encode_predictions(one)) for one in entries] == [False, False, True]
+
+
+@pytest.mark.parametrize("name", ["rmse", "cross_entropy"])
+def test_modest_model_rarely_looks_shuffled_on_a_small_leaderboard(name):
+    metric, correct, misordered = METRICS[name], [], []
+    for signal, noise in np.random.default_rng(2).normal(size=(50, 2, 100, 1)):
+        outputs = 0.35 * signal
+        targets = outputs + noise if metric.is_regression else 1.0 * (outputs > noise)
+        split = PublicSplit(RowScorer(metric), targets, None, 1)
+        correct.append(looks_shuffled(split, encode_predictions(outputs)))
+        misordered.append(looks_shuffled(split, encode_predictions(outputs[::-1])))
+    assert sum(correct) <= 3
+    assert sum(misordered) >= 30

@@ -11,6 +11,7 @@ from zarathustra.starter_kit.scripts import VALIDATE, Script, Step, build_import
 MAX_ROUNDS: Final = 3_000
 MAX_TREES: Final = 12_000  # of all classes or targets together; these fit the default ceilings
 LARGE_TABLE: Final = 500_000  # cells; smaller tables train fastest on one core
+NARROW_TABLE: Final = 8  # columns; with so few, a tree that lacks some of them cannot learn their interactions
 UNUSABLE_NAME: Final = re.compile(r'[\[\]{}",:]')  # LightGBM refuses these characters in a column's name
 DAY_PARTS: Final = ("year", "month", "day", "day_of_week", "day_of_year")
 REGRESSION_LOSSES: Final[Mapping[Objective, str]] = {
@@ -36,7 +37,7 @@ PARAMETERS = dict(
     learning_rate=0.03,
     num_leaves=20,
     min_data_in_leaf=10,
-    feature_fraction=0.6,
+    feature_fraction={feature_fraction},
     num_threads={threads},
     verbose=-1,
 )"""
@@ -91,7 +92,10 @@ def build_table_script(table: RawPreprocessing, metric: Metric, *, rows: int) ->
     else:
         objective = 'objective="binary"' if classes == 2 else f'objective="multiclass",\n    num_class={classes}'
     rounds = min(MAX_ROUNDS, MAX_TREES // (classes or len(list_targets(table))))
-    settings = SETTINGS.format(objective=objective, rounds=rounds, threads=int(cells < LARGE_TABLE))
+    feature_fraction = 1.0 if len({column.name for column in table.columns}) <= NARROW_TABLE else 0.6
+    settings = SETTINGS.format(
+        objective=objective, rounds=rounds, feature_fraction=feature_fraction, threads=int(cells < LARGE_TABLE)
+    )
     has_dates, is_logarithmic = any(one.part for one in table.columns), metric.objective is Objective.SQUARED_LOG_ERROR
     needs_pipeline = has_dates or is_logarithmic or table.other_targets
     return Script((_list_pipeline_steps if needs_pipeline else _list_booster_steps)(table, metric), settings)

@@ -18,6 +18,7 @@ from services.portal.projection.tables import (
     DATA_FILES,
     EVALUATOR,
     EVALUATOR_SOURCE,
+    GOAL_METRIC,
     METADATA,
     MODULE_SOURCE,
     NAMES,
@@ -49,6 +50,7 @@ from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing
 from zarathustra.formats.report import find_confidence_bound
 from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles, count_parameters
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.versions import has_goal
 from zarathustra.kinds.registry import get_kind
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
@@ -111,7 +113,8 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         ANNOUNCEMENT: build_fetcher(MAX_ANNOUNCEMENT_BYTES, parse_announcement),
         ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),
         OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
-        EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, describe_evaluator),
+        EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, find_linear_metric),
+        GOAL_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_goal_metric),
         OWN_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_own_metric),
         EVALUATOR_SOURCE: build_fetcher(MAX_EVALUATOR_BYTES, find_evaluator_source),
         MODULE_SOURCE: partial(fetch_module_source, artefacts),
@@ -128,8 +131,17 @@ def describe_metadata(raw: bytes) -> About:
     return build_about(parse_metadata(raw))
 
 
+def find_linear_metric(raw: bytes) -> Measure | None:
+    """Return None for a project with a goal, whose scores an earlier portal on the same database would misread."""
+    return None if has_goal(raw) else describe_evaluator(raw)
+
+
+def find_goal_metric(raw: bytes) -> Measure | None:
+    return describe_evaluator(raw) if has_goal(raw) else None
+
+
 def find_own_metric(raw: bytes) -> Measure | None:
-    return describe_evaluator(raw) if ProjectSpec(evaluator=raw).has_python_evaluator else None
+    return find_linear_metric(raw) if ProjectSpec(evaluator=raw).has_python_evaluator else None
 
 
 def find_target_scale(raw: bytes) -> float | None:

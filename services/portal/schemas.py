@@ -21,7 +21,7 @@ from zarathustra.formats.preprocessing import DataLink
 T = TypeVar("T")
 
 Amount = Annotated[str, Meta(description="In the smallest unit of the project's token; wei for ETH.")]
-Score = Annotated[int, Meta(description="In millionths; higher is better.")]
+Score = Annotated[int, Meta(description="In millionths; higher is better. `Measure` says how to convert it.")]
 Value = Annotated[
     float | None, Meta(description="The score in the metric's own unit, such as an RMSE; null if either is unknown.")
 ]
@@ -163,7 +163,10 @@ class Submission:
     challenger_score: Score | None = None
     gain_lower_bound: Annotated[
         Score | None,
-        Meta(description="The gain that counts: its lower confidence bound, unless the prize rule says plain."),
+        Meta(
+            description="The gain that counts: its lower confidence bound, unless the prize rule says plain. With a "
+            "goal, it is the gain on the worse half of the test, and 0 or less means only that no gain is proven."
+        ),
     ] = None
     reward: Amount | None = None
     reward_status: Annotated[str | None, Meta(description="WITHHELD, DISPUTED, PAID or RETURNED.")] = None

@@ -23,6 +23,7 @@ from services.portal.schemas import Competition, DataSource, Project
 from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Periods
+from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.kinds.predictions import description as predictions
@@ -60,7 +61,9 @@ class Briefs:
             measure=project.measure,
             champion_score=metric.score(project.champion_score),
             min_gain=metric.gain(terms.min_gain),
-            worse_tolerance=metric.gain(terms.worse_tolerance),
+            worse_tolerance=metric.shortfall(terms.worse_tolerance),
+            rounds=terms.rounds,
+            is_fixed_reward=terms.reward_rule == RewardRule.FIXED.name,
             bond=format_token_amount(terms.bond, project.token, project.unit),
             fee=format_token_amount(terms.fee, project.token, project.unit),
             owner_pays_misses=terms.owner_pays_misses,

@@ -6,6 +6,7 @@ from typing import Final
 
 from markupsafe import Markup
 
+from services.portal.pages.goal import find_goal
 from services.portal.pages.metric import find_metric
 from services.portal.projection.reads.clock import ChainClock
 from services.portal.schemas import (
@@ -73,9 +74,11 @@ def invite(project: Project) -> str:
         return _write_competition_tagline(project, project.competition)
     if project.obstacle or project.champion_score is None:
         return f"Nothing can be won now: {project.obstacle or 'there is no champion yet'}."
+    if goal := find_goal(project):
+        return goal.invitation
     metric = find_metric(project)
-    goal = f"the champion's {metric.name} of {metric.value(project.champion_score)}"
-    return f"Beat {goal} by {metric.gain(project.terms.min_gain)} and win {_show_reward(project)}."
+    champion = f"the champion's {metric.name} of {metric.value(project.champion_score)}"
+    return f"Beat {champion} by {metric.gain(project.terms.min_gain)} and win {_show_reward(project)}."
 
 
 def _show_reward(project: Project) -> str:

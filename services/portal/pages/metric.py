@@ -4,13 +4,13 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from decimal import Decimal
-from functools import partial
+from functools import cached_property, partial
 from typing import Final
 
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.formats.measures import MAX_DIGITS, ONE, convert_gain, count_digits, format_number
+from zarathustra.formats.measures import MAX_DIGITS, Measure, count_digits, format_number
 from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.responses import Baseline
 
@@ -21,13 +21,19 @@ SCIENTIFIC: Final = (1e-6, 1e12)  # numbers outside this range are too long for 
 class Metric:
     """The familiar metric, such as RMSE, in which the portal shows a project's scores.
 
-    The metric's value is the on-chain score divided by 1,000,000 and multiplied by `factor`, plus `offset`. The factor
-    is negative if lower values are better.
+    `factor`, `offset` and `goal` are those of `Measure`. Gains start from the score `champion` by default.
     """
 
     name: str = "score"
     factor: float = 1.0
     offset: float = 0.0
+    goal: float | None = None
+    champion: int | None = None
+
+    @cached_property
+    def measure(self) -> Measure:
+        """The conversion between scores and values."""
+        return Measure("shown", "", "", None, 0, name=self.name, factor=self.factor, offset=self.offset, goal=self.goal)
 
     @property
     def title(self) -> str:
@@ -40,7 +46,7 @@ class Metric:
 
     def to_value(self, score: int) -> float:
         """Convert an on-chain score to the metric's value."""
-        return self.factor * score / ONE + self.offset
+        return self.measure.to_value(score)
 
     def value(self, score: int | None) -> str:
         """Format a score, such as "548.2"."""
@@ -69,9 +75,18 @@ class Metric:
             texts |= {score: f"{self.to_value(score):z,.{decimals}f}".replace("-", "−") for score in plain}
         return texts
 
-    def gain(self, gain: int | None) -> str:
+    def gain(self, gain: int | None, start: int | None = None) -> str:
         """Format the difference between two scores. An improvement is positive, even if lower values are better."""
-        return "–" if gain is None else format_significant(convert_gain(gain, self.factor), trim=True)
+        if gain is None:
+            return "–"
+        start = self.champion if start is None else start
+        if start is None and self.goal is not None:
+            return self.measure.format_gain(gain)
+        return format_significant(self.measure.to_gain(gain, start or 0), trim=True)
+
+    def shortfall(self, gain: int, champion: int | None = None) -> str:
+        """Format how much worse than the champion a model is whose score is lower by `gain`."""
+        return self.gain(-gain, champion).lstrip("−-")
 
     def score(self, score: int | None) -> str:
         """Format a score with the metric's name, such as "RMSE 548.2"."""
@@ -96,7 +111,7 @@ def find_metric(project: Project) -> Metric:
             measure = measure.in_target_unit(described.target.scale)
         elif about.preprocessing_cid or described.formulas:  # the target was scaled, by a factor that is unknown
             return Metric(f"standardized {measure.name}", measure.factor)
-    return Metric(measure.name, measure.factor, measure.offset)
+    return Metric(measure.name, measure.factor, measure.offset, measure.goal, project.champion_score)
 
 
 def format_significant(

@@ -10,6 +10,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from services.portal.pages import formatting
 from services.portal.pages.description import summarize
+from services.portal.pages.goal import find_goal
 from services.portal.pages.markdown import find_host
 from services.portal.pages.metric import find_metric
 from services.portal.pages.schedule import find_next_date, list_dates
@@ -74,6 +75,7 @@ class Renderer:
             counting_of=formatting.describe_default_entries,
             guide_of=lambda project: find_guide(project.data_files.attachments if project.data_files else ()),
             metric_of=find_metric,
+            goal_of=find_goal,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
             coin=COIN,

@@ -1,6 +1,6 @@
 """Explains a submission's result in one sentence, and in a diagram of its gain against the win and loss thresholds."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import asinh
 from typing import Final
 
@@ -9,6 +9,7 @@ from services.portal.pages.plot import ON_CHAIN, Mark
 from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
 from services.portal.tokens import format_token_amount
+from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.formats.measures import ONE
 
 MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
@@ -43,6 +44,9 @@ def build_verdict(
     gain = submission.challenger_score - submission.champion_score
     unit = max(terms.min_gain, terms.worse_tolerance, claimed or 1)
     low, high = bound, 2 * gain - bound
+    if metric.goal is not None:  # there is no interval, only the proven part of the gain or of the shortfall
+        low, high = (low, gain) if gain >= 0 else (gain, high)
+    metric = replace(metric, champion=submission.champion_score)
     is_true_claim = claimed is not None and bound >= claimed
     wins = terms.min_gain if claimed is None or is_true_claim else claimed
     loses = -terms.worse_tolerance if claimed is None else wins
@@ -76,7 +80,21 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
         return "The entry is not revealed yet." if one.status == "COMMITTED" else "The entry is not scored yet."
     if story.claim is not None and one.outcome != "UNAVAILABLE":
         return _describe_claim_verdict(one, story.claim, project)
+    metric = replace(metric, champion=one.champion_score)
+    if metric.goal is not None and one.index and (text := _describe_goal_outcome(one, project, metric)):
+        return text
     return _describe_outcome(one, project, metric)
+
+
+def _describe_goal_outcome(one: Submission, project: Project, metric: Metric) -> str:
+    """Describe a win or a miss in a project with a goal; empty for other outcomes."""
+    champion, challenger = one.champion_score or 0, one.challenger_score or 0
+    if one.outcome == "NOT_IMPROVED":
+        return explain_miss(metric.measure, champion=champion, challenger=challenger, bound=one.gain_lower_bound or 0)
+    if one.outcome != "IMPROVED":
+        return ""
+    won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
+    return f"The model beat the champion ({metric.measure.format_change(champion, challenger)}), and it won {won}."
 
 
 def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
@@ -93,7 +111,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
         case "NOT_IMPROVED":
             return f"The test did not prove the model better than the champion. It needed a gain of {needed} to win."
         case "WORSE":
-            limit = metric.gain(project.terms.worse_tolerance)
+            limit = metric.shortfall(project.terms.worse_tolerance)
             return f"The model's {metric.name} is worse than the champion's by more than {limit}, so {cost}."
         case "INVALID":
             return "The operators could not score this model, so the bond is lost."

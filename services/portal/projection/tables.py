@@ -200,6 +200,8 @@ ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
 EVALUATOR: Final = "evaluator"
 OWN_METRIC: Final = "own_metric"  # a Python evaluator's; up to 0.6.0, portals cached it as EVALUATOR without its unit
+# The metric of a project with a goal. Up to 0.7.0, portals cached its evaluator as invalid under the two kinds above.
+GOAL_METRIC: Final = "goal_metric"
 EVALUATOR_SOURCE: Final = "evaluator_source"
 MODULE_SOURCE: Final = "module_source"  # the owner's model.py, by the CID of the published metadata
 PREPROCESSING: Final = "preprocessing"
@@ -237,6 +239,7 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
+    GOAL_METRIC: projects.c.evaluator_cid,
     OWN_METRIC: projects.c.evaluator_cid,
     EVALUATOR_SOURCE: projects.c.evaluator_cid,
     MODULE_SOURCE: projects.c.published_metadata_cid,

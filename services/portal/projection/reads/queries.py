@@ -388,6 +388,7 @@ class _Files(NamedTuple):
     token: bytes | None
     data_files: bytes | None
     own_metric: bytes | None
+    goal_metric: bytes | None
 
 
 def read_project(row: RowMapping) -> Project:
@@ -399,7 +400,8 @@ def read_project(row: RowMapping) -> Project:
 @lru_cache(MAX_KEPT)
 def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
     stored = msgspec.json.decode(document, type=Project)
-    measure = msgspec.json.decode(fetched.own_metric or b"null", type=Measure | None)
+    measure = msgspec.json.decode(fetched.goal_metric or b"null", type=Measure | None)
+    measure = measure or msgspec.json.decode(fetched.own_metric or b"null", type=Measure | None)
     measure = measure or msgspec.json.decode(fetched.evaluator or b"null", type=Measure | None)
     scale = msgspec.json.decode(fetched.preprocessing or b"null", type=float | None)
     data_files = msgspec.json.decode(fetched.data_files or b"null", type=DataFiles | None)

@@ -1,0 +1,104 @@
+"""HTTP tests for the pages and the API of a project with a goal."""
+
+import csv
+import json
+import re
+from dataclasses import replace
+from itertools import pairwise
+
+import pytest
+from sqlalchemy import delete, update
+
+from services.portal.projection.tables import files
+from tests.kit.goals import ETH, REWARDS, score, write_evaluator
+from tests.kit.portal.market import MarketChain, enter, publish
+from tests.kit.portal.site import open_site
+from zarathustra.core import events
+from zarathustra.core.outcomes import Outcome
+from zarathustra.store.memory import MemoryStore
+
+OFFER = "loss 0.05000 → 0.02500 earns up to 0.104 ETH"
+
+
+def with_losses(blocks, champion, challenger, bound=0):
+    scores = {"champion_score": score(champion), "challenger_score": score(challenger), "gain_lower_bound": bound}
+
+    def change(fact):
+        if isinstance(fact, events.ProjectOpened):
+            return events.ProjectOpened(1, score(champion))
+        return replace(fact, **scores) if isinstance(fact, events.SubmissionSettled) else fact
+
+    return [list(map(change, block)) for block in blocks]
+
+
+async def build_market(**scale):
+    """Return a project with four halvings, a miss and a worse model."""
+    chain, store = MarketChain(), MemoryStore()
+    terms = {**REWARDS, "pool": 2 * ETH, "rounds": 32, "worse_tolerance": 100_000}
+    chain.mine(*with_losses(publish(1, evaluator_cid=await store.add(write_evaluator(**scale)), **terms), 0.8, 0.8))
+    for index, loss in enumerate((0.4, 0.2, 0.1, 0.05), 1):
+        chain.mine(*with_losses(enter(1, index, Outcome.IMPROVED, 0, reward=ETH // 11), 2 * loss, loss, 600_000))
+    chain.mine(*with_losses(enter(1, 5, Outcome.NOT_IMPROVED, 0), 0.05, 0.04))
+    chain.mine(*with_losses(enter(1, 6, Outcome.WORSE, 0), 0.05, 0.12, -950_000))
+    return chain, store
+
+
+async def read(site, path):
+    status, _, body = await site.ask(path)
+    assert status == 200, path
+    return body.decode().replace("\xa0", " ")
+
+
+async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):
+    chain, store = await build_market()
+    expected = {
+        "/": ["42% of the way to the goal of loss 0.001", "Next halving", "0.104 ETH"],  # ln 16 / 6.496
+        "/projects/1": [OFFER, "42% of the way"],
+        "/projects/1/brief.md": [OFFER, "| goal | loss 0.001000 |", "16 of 32 test batches"],
+        "/projects/1/rules": ["at least 0.0006953", "by more than 0.00526"],  # about 1.4 % and 10.5 % of 0.05
+        "/projects/1/submissions/1": ["loss 0.8000 → 0.4000", "proven: at least 0.361"],  # 0.8 × (1 − exp −0.6)
+        "/projects/1/submissions/5": ["better on average", "rare failure"],
+        "/projects/1/submissions/6": ["by more than 0.00526", ">0.07"],
+    }
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/1/submissions/6", "0.1200")
+        for path, texts in expected.items():
+            page = await read(site, path)
+            assert [text for text in texts if text not in page] == [], path
+            assert "confidence" not in page, path
+        project = json.loads(await read(site, "/v1/projects/1"))
+        best = next(csv.DictReader((await read(site, "/v1/projects/1/leaderboard.csv")).splitlines()))
+        heights = re.findall(r'class="best" cx="[\d.]+" cy="([\d.]+)"', await read(site, "/projects/1"))[:5]
+
+    assert (project["champion_score"], project["measure"]["goal"]) == (score(0.05), 0.001)
+    assert (project["champion_value"], float(best["score"])) == pytest.approx((0.05, 0.04))
+    drops = [float(after) - float(before) for before, after in pairwise(heights)]
+    assert drops[0] > 10
+    assert drops == pytest.approx([drops[0]] * 4, abs=0.2)
+
+
+@pytest.mark.parametrize(
+    ("scale", "text"),
+    [
+        ({"name": "accuracy", "best": 1, "goal": 0.999, "scale": -1000}, "accuracy 0.9500 → 0.9750"),
+        ({"name": "return", "best": 200, "goal": 200, "scale": -1}, "Equal gains in return"),
+        ({"best": 1e29, "goal": -1e29, "scale": 1e29}, "the goal of loss −1e+29"),
+    ],
+    ids=["higher is better", "no best value", "hostile"],
+)
+async def test_overview_shows_other_scales(tmp_path, scale, text):
+    chain, store = await build_market(**scale)
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/1", text)
+
+
+async def test_evaluator_that_an_earlier_portal_cached_as_invalid_is_read_again(tmp_path):
+    chain, store = await build_market()
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/1", "42% of the way")
+        async with site.database.write() as connection:
+            await connection.execute(delete(files).where(files.c.kind.not_in(["evaluator", "own_metric"])))
+            await connection.execute(update(files).values(document=b"null"))
+            site.runtime.stop.set()
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/1", "42% of the way")

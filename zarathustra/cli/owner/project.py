@@ -350,7 +350,8 @@ async def _fetch_row(reader: Reader, found: Listing) -> tuple[tuple[Any, ...], s
         availability = await _fetch_availability(reader, found.project_id, measure)
         status, reward = availability.state, availability.offer.reward
         note = "" if project.status in (ProjectStatus.CLOSED, ProjectStatus.CANCELLED) else availability.note
-    return (found.project_id, title, status, score, found.format_amount(reward), found.entries), note
+    entries = "?" if found.competition and found.registered is None else found.entries
+    return (found.project_id, title, status, score, found.format_amount(reward), entries), note
 
 
 def _describe_submission(entry: Entry, measure: "Measure") -> tuple[object, ...]:

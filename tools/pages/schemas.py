@@ -343,6 +343,7 @@ def build_metadata() -> Schema:
             "dropBox": drop_box | {"description": "the upload service for users without an IPFS node"},
             "baselineScore": score | {"description": "the host's estimate of the baseline's score, in millionths"},
             "margin": score | {"description": "the host's estimate of the gain that luck can explain, in millionths"},
+            "predecessor": {"type": "integer", "description": "the project from whose champion this one starts"},
             "rawOutputs": {
                 "type": "boolean",
                 "description": "whether a model for a Python evaluator is converted with its final sigmoid or softmax",
@@ -446,7 +447,7 @@ def build_ticket() -> Schema:
     count = {"type": "integer", "minimum": 0}
     return _document(
         "ticket/1",
-        "The secret that reveals a commitment. Without it the bond is lost, and anyone who sees it can find the model.",
+        "The secret that reveals a commitment. Anyone who sees it can find the model.",
         {
             "format": {"const": tickets.FORMAT},
             "chain_id": count | {"description": "the chain"},

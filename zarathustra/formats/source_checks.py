@@ -20,7 +20,7 @@ _SECRETS: Final = tuple(
         rf"^[^#]*#.*(?:key|token|login)[\s:=]{{1,9}}{_RANDOM_WORD}",
         rf"\b(?:bearer |sk-|[sr]k_live_|glpat-|github_pat_|xox[abps]-|zsecret1_){_RANDOM_WORD}",
         r"(?-i:\b(?:(?:hf|gh[opsu])_[A-Za-z0-9]{30}|(?:AKIA|ASIA)[A-Z0-9]{16}|AIza[\w-]{35}|eyJ[\w-]{9,999}\.eyJ))",
-        r"\b(?:0x)?(?=\d{0,31}[a-df])[0-9a-f]{32,128}\b",  # private keys, and those of experiment trackers
+        r"(?<!revision=.)\b(?:0x)?(?=\d{0,31}[a-df])[0-9a-f]{32,128}\b",  # wallets' and trackers' keys
         r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY",
         r"://[^\s/:@]{0,99}:[^\s/@{$]{1,99}@",  # a URL with a password
     )

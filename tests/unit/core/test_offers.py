@@ -4,8 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.offers import Offer
-from zarathustra.core.project import ProjectStatus
+from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Wei
 
 OPEN = Offer(ProjectStatus.OPEN, is_over=False, pool=Wei(20), budget=Wei(5), max_reward=Wei(10), fee=Wei(1))
@@ -30,3 +31,14 @@ def test_project_that_cannot_pay_offers_no_reward_and_says_why(change: dict[str,
 def test_funded_project_offers_the_maximum_reward_and_counts_payable_winners() -> None:
     assert (OPEN.obstacle, OPEN.reward, OPEN.winners) == ("", 10, 2)
     assert replace(OPEN, budget=Wei(1)).winners == 1
+
+
+def test_small_wins_each_use_only_their_part_of_the_pool() -> None:
+    offer = replace(OPEN, pool=Wei(19), budget=Wei(50)).limit_to(None, min_gain=3, rule=RewardRule.LINEAR, rate=1)
+    assert offer.winners == 4  # the pool has 19, 16, 13 and 10 before them
+
+
+def test_only_a_project_with_time_left_waits_for_a_top_up() -> None:
+    empty = replace(OPEN, budget=Wei(0), fee=Wei(10**15))
+    assert (OPEN.state, empty.state, replace(empty, is_over=True).state) == ("OPEN", "OUT_OF_FUNDS", "ENDED")
+    assert empty.build_top_up_command(7, ETH) == 'zarathustra project top-up 7 --budget "0.02 ETH"'

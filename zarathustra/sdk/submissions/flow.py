@@ -189,7 +189,7 @@ async def _check_unpaid_ticket(
     """Repeat the check for a ticket that an interrupted command saved, and archive the ticket if the check stops it."""
 
     async def is_unpaid() -> bool:
-        return not await _may_be_paid(client, tickets, ticket) and await find_submission(client.reader, ticket) is None
+        return await find_submission(client.reader, ticket) is None and not await _may_be_paid(client, tickets, ticket)
 
     model = tickets.find_parameters(ticket)
     if model is None or not await is_unpaid():
@@ -199,7 +199,8 @@ async def _check_unpaid_ticket(
     except Invalid as error:
         if error.reason is not Reason.NEW_CHAMPION:
             raise
-        if await is_unpaid():  # another process may have paid during the check
+        # Another process may have paid during the check, and its transaction may be mined between two of these reads.
+        if await is_unpaid() and await find_submission(client.reader, ticket) is None:
             tickets.finish(path)
             raise
 

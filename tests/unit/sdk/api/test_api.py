@@ -99,7 +99,19 @@ async def test_competition_from_a_dataframe_checks_and_predicts_without_printing
 
 
 @pytest.mark.parametrize(
-    "deadline", ["1d", "24h", "1440min", timedelta(days=1), "1970-01-02", date(1970, 1, 2), datetime(1970, 1, 2)]
+    "deadline",
+    [
+        "1d",
+        "1 day",
+        "24 hours",
+        "1,440 minutes",
+        "24h",
+        "1440min",
+        timedelta(days=1),
+        "1970-01-02",
+        date(1970, 1, 2),
+        datetime(1970, 1, 2),
+    ],
 )
 def test_every_deadline_format_parses_to_the_same_time(deadline: Any) -> None:
     assert parse_deadline(deadline, now=0) == 86_400

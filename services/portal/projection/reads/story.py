@@ -10,7 +10,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.history import read_events
 from services.portal.projection.reads.forecast import read_forecast
-from services.portal.projection.reads.queries import find_submission, read_claim
+from services.portal.projection.reads.queries import find_project, find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
 from services.portal.projection.views import find_stakes, to_time
 from services.portal.schemas import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
@@ -25,6 +25,7 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Seen, Situation, Stage, Step, build_timeline
 from zarathustra.core.types import BlockNumber, OperatorId, SetVersion, TaskId, Wei
+from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.wire.codec import decode, decode_as, decode_event
 from zarathustra.wire.json_view import to_json_value
 
@@ -51,7 +52,8 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     has_check = bool(await connection.scalar(select(submissions.c.is_check).where(is_first)))
     return SubmissionStory(
         submission=submission,
-        explanation=explain_submission(submission, reason, has_check=has_check),
+        explanation=await _explain_miss(connection, submission)
+        or explain_submission(submission, reason, has_check=has_check),
         timeline=_describe_steps(steps),
         votes=tuple(vote for one in seen if (vote := _describe_vote(one)) is not None),
         report_cid=reports[-1] if reports else None,
@@ -59,6 +61,22 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
         reason=None if reason is None else explain(reason),
         claim=await read_claim(connection, submission),
     )
+
+
+async def _explain_miss(connection: AsyncConnection, submission: Submission) -> str:
+    """Say why a model of a continuous project missed; empty for any other submission."""
+    is_model = submission.index != 0 and not submission.is_check and submission.claim_number is None
+    if not is_model or submission.outcome != Outcome.NOT_IMPROVED.name:
+        return ""
+    project = await find_project(connection, submission.project_id)
+    is_unit_known = project.champion_value is not None
+    miss = explain_miss(
+        project.measure if is_unit_known else None,
+        champion=submission.champion_score or 0,
+        challenger=submission.challenger_score or 0,
+        bound=submission.gain_lower_bound or 0,
+    )
+    return explain_outcome(Outcome.NOT_IMPROVED, miss=miss)
 
 
 def explain_submission(submission: Submission, reason: Reason | None = None, *, has_check: bool = False) -> str:

@@ -366,15 +366,16 @@ def build_metadata() -> Schema:
 
 
 def build_report() -> Schema:
-    """Build the JSON Schema of `report/1`."""
+    """Build the JSON Schema of `report/1` and `report/2`."""
     score = _whole(-MAX_SCORE_MICRO, MAX_SCORE_MICRO)
     rounds = {"type": "array", "items": {"type": "integer"}}
     whole_rounds = rounds | {"minItems": MIN_ROUNDS}
     schema = _document(
         "report/1",
-        "One evaluation, as its performer publishes it. Scores are in 10⁻⁶; the bytes are canonical JSON.",
+        "One evaluation, as its performer publishes it. Scores are in 10⁻⁶; the bytes are canonical JSON. With the "
+        "bound `worst-half`, the format is `report/2`, and a score is that of the rounds' mean loss.",
         {
-            "format": {"const": report.FORMAT},
+            "format": {"enum": [report.FORMAT, report.WORST_HALF_FORMAT]},
             "taskId": _hex(32) | {"description": "the task"},
             "inputHash": _hex(32) | {"description": "what was evaluated: artefacts, seed and rounds"},
             "code": {
@@ -386,7 +387,7 @@ def build_report() -> Schema:
             "challengerScore": score | {"description": "the same for the challenger"},
             "gainLowerBound": {"type": "integer", "description": "the challenger's gain, as `bound` computes it"},
             "bound": {
-                "enum": ["", *report.BOUNDS],
+                "enum": ["", *report.BOUNDS, report.WORST_HALF],
                 "description": "the method of the lower confidence bound, or `plain` for the gain itself",
             },
             report.CONFIDENCE_BOUND: {"type": "integer", "description": "the lower confidence bound of a `plain` gain"},
@@ -432,7 +433,7 @@ def build_receipt() -> Schema:
             "votes": _object(votes) | {"description": "who signed, by slots, and their aggregate signature"},
             "seed_header": _text(ANY_HEX) | {"description": "the header of the block that seeded the test data"},
             "report_cid": CID | {"description": "the CID of the report"},
-            "report": {"type": "string", "description": "the report itself, as `report/1`"},
+            "report": {"type": "string", "description": "the report itself, as `report/1` or `report/2`"},
             "outcome": {"enum": [one.name for one in Outcome], "description": "what it meant for the submission"},
             "claim": _object(claim)
             | {"description": "in a competition: the claim, its gain in 10⁻⁶, the test set's digest, and the reward"},

@@ -168,6 +168,11 @@ async def test_timeout_or_crash_gives_no_verdict_and_ends_the_child(body: str, r
         assert (await impatient.run_round(HONEST, square))[0].score == -10_000
 
 
+async def test_time_for_a_large_model_extends_the_round() -> None:
+    async with OwnerCode(round_seconds=0.0) as impatient:
+        assert (await impatient.run_round(HONEST, square, model_seconds=60.0))[0].score == -10_000
+
+
 async def test_zygote_does_not_load_torch() -> None:
     """With torch loaded, every fork would have to copy its pages."""
     async with OwnerCode() as owner_code:

@@ -82,7 +82,7 @@ class _TrustedCode(OwnerCode):
     """Runs each round of a Python evaluator in a thread, instead of a sandboxed process."""
 
     async def run_round(
-        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None
+        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
     ) -> tuple[Round, Micro]:
         conversation = Conversation(job, call_model)
 

@@ -18,7 +18,39 @@ from collections.abc import Mapping
 ANSWER_HEADER = struct.Struct("<I")
 MAX_GREETING_BYTES = 4096
 READ_BYTES = 1 << 20
+BUFFER_BYTES = 1 << 16
+TOO_LONG = "the response of a sandboxed process is too long"
 FORK, WAIT, END = b"\0", b"\1", b"\2"  # zygote commands: fork a child; wait for, or kill, the oldest child
+
+
+class Receiver:
+    """Buffered reader of a blocking socket, which receives a short message with a single `read` system call.
+
+    It reads ahead, so the peer must wait for a response before it sends its next message.
+    """
+
+    def __init__(self, descriptor: int) -> None:
+        self._file = io.BufferedReader(io.FileIO(descriptor, closefd=False), BUFFER_BYTES)
+        self._poll = select.poll()
+        self._poll.register(descriptor, select.POLLIN)
+
+    def wait(self) -> None:
+        """Sleep until a message arrives. In `read`, Linux also wakes a process when its own message is received."""
+        self._poll.poll()
+
+    def read(self, length: int) -> bytes:
+        """Read exactly `length` bytes. Raises EOFError if the peer has closed the socket."""
+        if len(received := self._file.read(length)) < length:
+            raise EOFError
+        return received
+
+    def read_answer(self, max_bytes: int = 1 << 32) -> bytes:
+        """Wait for a response, and return its body. Raises EOFError, or OSError if it exceeds `max_bytes`."""
+        self.wait()
+        (length,) = ANSWER_HEADER.unpack(self.read(ANSWER_HEADER.size))
+        if length > max_bytes:
+            raise OSError(TOO_LONG)
+        return self.read(length)
 
 
 def encode_greeting(content: Mapping[str, object]) -> bytes:
@@ -34,16 +66,8 @@ def write_answer(descriptor: int, body: bytes) -> None:
 
 def read_answer(descriptor: int) -> bytes:
     """In the sandboxed process, read the parent's response to a request. Exits if the socket is closed."""
-    wait_for_message(descriptor)
     (length,) = ANSWER_HEADER.unpack(read_exactly(descriptor, ANSWER_HEADER.size))
     return read_exactly(descriptor, length)
-
-
-def wait_for_message(descriptor: int) -> None:
-    """Sleep until the socket is readable. In `read`, Linux also wakes a process when its own message is received."""
-    poll = select.poll()
-    poll.register(descriptor, select.POLLIN)
-    poll.poll()
 
 
 def read_exactly(descriptor: int, length: int) -> bytes:
@@ -63,6 +87,5 @@ def read_exactly(descriptor: int, length: int) -> bytes:
 
 
 def write_all(descriptor: int, data: bytes | memoryview) -> None:
-    view = memoryview(data)
-    while view:
-        view = view[os.write(descriptor, view) :]
+    while (written := os.write(descriptor, data)) < len(data):
+        data = memoryview(data)[written:]

@@ -25,6 +25,7 @@ from zarathustra.sandbox.support import (
     SECCOMP_ONLY_VARIABLE,
     SYS_LANDLOCK_CREATE_RULESET,
     has_landlock,
+    load_libc,
     read_landlock_abi,
 )
 
@@ -41,7 +42,7 @@ LANDLOCK_SCOPES = 0b11  # abstract Unix sockets and signals, ABI 6
 NOBODY = 65_534
 MAX_STACK_BYTES = 16 * 1024 * 1024
 
-_libc = ctypes.CDLL(None, use_errno=True)
+_libc = load_libc()
 
 
 @dataclass(frozen=True)
@@ -120,7 +121,7 @@ def _drop_root() -> None:
 
 def _limit_resources(limits: Limits) -> None:
     # /proc/self/statm: size resident shared text lib data dirty, in pages
-    with open("/proc/self/statm", encoding="utf-8") as file:
+    with open("/proc/self/statm", "rb", buffering=0) as file:
         fields = [int(field) * resource.getpagesize() for field in file.read().split()]
     for kind, limit in (
         (resource.RLIMIT_AS, fields[0] + limits.memory_bytes),

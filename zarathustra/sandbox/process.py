@@ -10,18 +10,17 @@ import sys
 from asyncio.subprocess import DEVNULL, Process
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from concurrent import futures
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Any, BinaryIO, cast
+from typing import Any, cast
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BYTES, WAIT
+from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BYTES, TOO_LONG, WAIT, Receiver
 from zarathustra.sandbox.support import SECCOMP_ONLY_VARIABLE, announce_missing_landlock, has_landlock
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
 SEND_BYTES = 1 << 18
-NEVER_SECONDS = 86_400.0  # with any timeout, Python waits without changing the mode that the event loop needs
 INTERRUPT_SECONDS = 0.1
 START_SECONDS = 120.0  # importing torch takes 4 s with a warm disk cache, much longer without
 
@@ -34,7 +33,7 @@ class Link:
 
     def __init__(self, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter]) -> None:
         self._reader, self._writer = streams
-        self._blocking: tuple[socket.socket, BinaryIO] | None = None
+        self._blocking: tuple[socket.socket, Receiver] | None = None
 
     def __enter__(self) -> "Link":
         return self
@@ -53,14 +52,15 @@ class Link:
     def block(self) -> Iterator[socket.socket]:
         """Make the methods block their thread instead of using the event loop, and yield the socket that they use."""
         transport = cast(asyncio.Transport, self._writer.transport)
-        with transport.get_extra_info("socket").dup() as connection, connection.makefile("rb") as file:
-            connection.settimeout(NEVER_SECONDS)
+        with transport.get_extra_info("socket").dup() as connection:
             transport.pause_reading()
-            self._blocking = connection, file
+            connection.setblocking(True)  # the event loop's descriptor shares this mode
+            self._blocking = connection, Receiver(connection.fileno())
             try:
                 yield connection
             finally:
                 self._blocking = None
+                connection.setblocking(False)
                 transport.resume_reading()
 
     async def send(self, parts: Sequence[bytes]) -> None:
@@ -83,17 +83,15 @@ class Link:
 
         The first message is the greeting, which reports whether sandboxing succeeded.
         """
-        (length,) = ANSWER_HEADER.unpack(await self._read(ANSWER_HEADER.size))
+        if self._blocking:
+            try:
+                return self._blocking[1].read_answer(max_bytes)
+            except EOFError as error:
+                raise asyncio.IncompleteReadError(b"", None) from error
+        (length,) = ANSWER_HEADER.unpack(await self._reader.readexactly(ANSWER_HEADER.size))
         if length > max_bytes:
-            raise OSError("the response of a sandboxed process is too long")
-        return await self._read(length)
-
-    async def _read(self, length: int) -> bytes:
-        if not self._blocking:
-            return await self._reader.readexactly(length)
-        if len(received := self._blocking[1].read(length)) < length:
-            raise asyncio.IncompleteReadError(received, length)
-        return received
+            raise OSError(TOO_LONG)
+        return await self._reader.readexactly(length)
 
 
 async def run_in_thread(exchange: Callable[[], Coroutine[Any, Any, None]], links: Sequence[Link]) -> None:
@@ -107,7 +105,7 @@ async def run_in_thread(exchange: Callable[[], Coroutine[Any, Any, None]], links
         return
     with ExitStack() as stack, futures.ThreadPoolExecutor(1) as executor:
         connections = [stack.enter_context(link.block()) for link in links]
-        running = executor.submit(lambda: asyncio.run(exchange()))
+        running = executor.submit(_run_without_loop, exchange)
         try:
             await asyncio.wrap_future(running)
         finally:
@@ -115,6 +113,13 @@ async def run_in_thread(exchange: Callable[[], Coroutine[Any, Any, None]], links
                 if not running.done():
                     connection.shutdown(socket.SHUT_RDWR)
                     futures.wait([running], INTERRUPT_SECONDS)
+
+
+def _run_without_loop(exchange: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    """Run a coroutine that never suspends, which saves creating an event loop."""
+    with suppress(StopIteration):
+        exchange().send(None)
+        raise RuntimeError("the exchange awaits something other than its blocking links")
 
 
 class SandboxedProcess:

@@ -6,6 +6,7 @@ import os
 import platform
 import sys
 from collections.abc import Callable
+from functools import cache
 from typing import Final
 
 from zarathustra.sandbox.seccomp import AUDIT_ARCH
@@ -51,7 +52,13 @@ def has_landlock() -> bool:
 def read_landlock_abi() -> int:
     """Return the ABI version of Linux's Landlock, or -1 if it is missing, disabled or blocked."""
     size = ctypes.c_size_t(0)
-    return int(ctypes.CDLL(None).syscall(SYS_LANDLOCK_CREATE_RULESET, None, size, LANDLOCK_CREATE_RULESET_VERSION))
+    return int(load_libc().syscall(SYS_LANDLOCK_CREATE_RULESET, None, size, LANDLOCK_CREATE_RULESET_VERSION))
+
+
+@cache
+def load_libc() -> ctypes.CDLL:
+    """Load the C library once, so that a forked child does not spend time on it."""
+    return ctypes.CDLL(None, use_errno=True)
 
 
 def announce_missing_landlock(say: Callable[[str], object] = lambda text: sys.stderr.write(f"{text}\n")) -> None:

@@ -8,10 +8,11 @@ Import lazily loaded modules beforehand, because no file can be opened inside th
 import os
 import sys
 from collections.abc import Callable, Mapping, Set
+from contextlib import suppress
 
 from zarathustra.core.errors import Retry
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.frames import encode_greeting, read_exactly, wait_for_message, write_answer
+from zarathustra.sandbox.frames import Receiver, encode_greeting, write_answer
 
 Read = Callable[[int], bytes]
 Answer = Callable[[Read], bytes]
@@ -26,10 +27,12 @@ def serve_sandboxed(
     fails.
     """
     close_other_descriptors(descriptor, limits.devices)
+    receiver = Receiver(descriptor)
     enter_sandbox(descriptor, parent, greeting=greeting, limits=limits)
-    while True:
-        wait_for_message(descriptor)
-        write_answer(descriptor, answer(lambda length: read_exactly(descriptor, length)))
+    with suppress(EOFError):
+        while True:
+            receiver.wait()
+            write_answer(descriptor, answer(receiver.read))
 
 
 def enter_sandbox(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:

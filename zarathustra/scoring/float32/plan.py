@@ -68,9 +68,10 @@ class Plan:
     def arena_bytes(self) -> int:
         return self._arena.memory.nbytes
 
+    @np.errstate(all="ignore")  # cheaper as a decorator, which matters for a simulator's many small calls
     def run(self, samples: Samples) -> dict[str, Array]:
         """Return the outputs of one batch, in any memory layout. They may hold NaN or infinity."""
-        with self._lock, np.errstate(all="ignore"):
+        with self._lock:
             count = len(samples[next(iter(self._inputs))])
             program = self._get_program(count)
             for name, target in zip(self._inputs, program.inputs, strict=True):

@@ -37,8 +37,8 @@ class ModelCallHandler:
     def answer(self, call: bytes) -> bytes:
         """Handle a CALL message and return the OUTPUT message. Raises Invalid with the reason if the call fails."""
         is_noisy = call[1] == 1
-        samples = self._read_samples(parse_arrays(call, 2))
-        count = len(next(iter(samples.values())))
+        arrays = parse_arrays(call, 2)
+        samples, count = self._read_samples(arrays), len(arrays[0])
         self._left[is_noisy] -= count
         if self._left[is_noisy] < 0:
             raise Invalid(Reason.TOO_EXPENSIVE, "the evaluator asks for more samples than it declares")

@@ -7,6 +7,7 @@ array    type u8 (0: float64, 1: int64, 2: bool, in outputs only) | rank u8 | sh
 import math
 import struct
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 import numpy as np
@@ -19,6 +20,7 @@ ARRAY_HEADER = struct.Struct("<BB")
 TYPES = (np.dtype("<f8"), np.dtype("<i8"), np.dtype("?"))
 MAX_ARRAYS = 8  # an architecture's maximum number of inputs
 MAX_RANK = 6  # including the batch dimension
+CACHED_HEADERS = 64  # a simulator sends the same few shapes thousands of times
 
 Array = NDArray[Any]
 
@@ -27,10 +29,13 @@ def encode_arrays(prefix: bytes, arrays: Sequence[Array]) -> bytes:
     """Encode `prefix` and arrays of the `TYPES` as one message. They are joined only once to save memory."""
     parts = [prefix, bytes([len(arrays)])]
     for array in arrays:
-        parts.append(ARRAY_HEADER.pack(TYPES.index(array.dtype), array.ndim))
-        parts.append(struct.pack(f"<{array.ndim}I", *array.shape))
-        parts.append(array.tobytes())
+        parts += _encode_header(array.dtype, array.shape), array.tobytes()
     return b"".join(parts)
+
+
+@lru_cache(CACHED_HEADERS)
+def _encode_header(dtype: np.dtype[Any], shape: tuple[int, ...]) -> bytes:
+    return ARRAY_HEADER.pack(TYPES.index(dtype), len(shape)) + struct.pack(f"<{len(shape)}I", *shape)
 
 
 def parse_arrays(body: bytes, start: int) -> list[Array]:
@@ -45,17 +50,28 @@ def parse_arrays(body: bytes, start: int) -> list[Array]:
 
 
 def _parse(body: bytes, start: int) -> list[Array]:
-    count, position, arrays = body[start], start + 1, list[Array]()
+    count, position = body[start], start + 1
+    arrays: list[Array] = []
     if count > MAX_ARRAYS:
         raise ValueError("too many arrays")
     for _ in range(count):
-        type_number, rank = ARRAY_HEADER.unpack_from(body, position)
-        if rank > MAX_RANK:
-            raise ValueError("too many dimensions")
-        shape = struct.unpack_from(f"<{rank}I", body, position + ARRAY_HEADER.size)
-        position += ARRAY_HEADER.size + 4 * rank
-        arrays.append(np.frombuffer(body, TYPES[type_number], math.prod(shape), position).reshape(shape))
-        position += arrays[-1].nbytes
+        rank = body[position + 1]
+        data_start = position + ARRAY_HEADER.size + 4 * rank
+        dtype, shape, size = _parse_header(body[position:data_start])
+        position = data_start + size
+        if position > len(body):
+            raise ValueError("bytes are missing")
+        arrays.append(np.ndarray(shape, dtype, body, data_start))
     if position != len(body):
         raise ValueError("bytes are left over")
     return arrays
+
+
+@lru_cache(CACHED_HEADERS)
+def _parse_header(header: bytes) -> tuple[np.dtype[Any], tuple[int, ...], int]:
+    """Return an array's type, its shape, and its size in bytes."""
+    type_number, rank = ARRAY_HEADER.unpack_from(header)
+    if rank > MAX_RANK:
+        raise ValueError("too many dimensions")
+    dtype, shape = TYPES[type_number], struct.unpack_from(f"<{rank}I", header, ARRAY_HEADER.size)
+    return dtype, shape, dtype.itemsize * math.prod(shape)

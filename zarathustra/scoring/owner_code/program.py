@@ -22,7 +22,7 @@ from zarathustra.core.types import Micro
 from zarathustra.exact.elementwise import snap
 from zarathustra.formats.evaluators.data_set import read_arrays, sample_row_indices
 from zarathustra.formats.evaluators.random_stream import RandomStream
-from zarathustra.sandbox.frames import read_answer, write_answer
+from zarathustra.sandbox.frames import Receiver, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob, encode_result, parse_round_job
@@ -47,7 +47,9 @@ class ModelRefusedError(BaseException):
 
 def serve(descriptor: int) -> None:
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
-    write_answer(descriptor, respond(parse_round_job(read_answer(descriptor)), partial(_exchange, descriptor)))
+    receiver = Receiver(descriptor)
+    job = parse_round_job(receiver.read_answer())
+    write_answer(descriptor, respond(job, partial(_exchange, descriptor, receiver)))
 
 
 def respond(job: RoundJob, exchange: Exchange) -> bytes:
@@ -60,9 +62,9 @@ def respond(job: RoundJob, exchange: Exchange) -> bytes:
         return encode_failure(error)
 
 
-def _exchange(descriptor: int, call: bytes) -> bytes:
+def _exchange(descriptor: int, receiver: Receiver, call: bytes) -> bytes:
     write_answer(descriptor, call)
-    return read_answer(descriptor)
+    return receiver.read_answer()
 
 
 def rehearse() -> None:
@@ -150,13 +152,11 @@ def compile_source(source: bytes) -> CodeType:
     return compile(source.decode(), FILE_NAME, "exec")
 
 
+@np.errstate(over="ignore")  # a value beyond float32 becomes infinite
 def round_values(values: object) -> object:
     """Round model inputs to float32, so that last-bit differences in the owner's code do not affect the score."""
     array = np.asarray(values)
-    if array.dtype.kind != "f":
-        return array
-    with np.errstate(over="ignore"):  # the model's output is then infinite and gets rejected
-        return array.astype(np.float32)
+    return array.astype(np.float32) if array.dtype.kind == "f" else array
 
 
 def run_noisy(job: RoundJob, model: Model) -> Micro:
@@ -185,15 +185,11 @@ def measure(result: object, job: RoundJob) -> Round:
     return scored
 
 
-def call_model(descriptor: int, job: RoundJob, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
+def _call_model(exchange: Exchange, job: RoundJob, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
     """Call the model in the worker with one batch per input. Returns float64 of shape samples × output shape.
 
     If there are several outputs, returns a tuple in the architecture's order.
     """
-    return _call_model(partial(_exchange, descriptor), job, is_noisy, *inputs)
-
-
-def _call_model(exchange: Exchange, job: RoundJob, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
     arrays = [_to_array(values, job) for values in inputs]
     answer = exchange(encode_arrays(bytes([Kind.CALL, is_noisy]), arrays))
     if answer[0] != Kind.OUTPUT:

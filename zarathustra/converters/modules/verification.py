@@ -68,7 +68,8 @@ def require_independent_rows(module: nn.Module, batch: Sequence[Tensor]) -> None
     expected, limits = _compute_reference(module, batch)
     used = copy_module(module)
     call_module(used, batch)
-    _require_close(_run(used, batch), expected, ROUNDING * np.abs(np.nan_to_num(expected)).max(axis=0), UNREPEATABLE)
+    largest = np.abs(np.nan_to_num(expected, posinf=0, neginf=0)).max(axis=0)
+    _require_close(_run(used, batch), expected, ROUNDING * largest, UNREPEATABLE)
     rows = [-1, 1, -2]
     found = _run(copy_module(module), [one[rows] for one in batch])
     _require_close(found, expected[rows], limits, MIXES_ROWS)
@@ -149,8 +150,8 @@ def _compute_reference(module: nn.Module, batch: Sequence[Tensor]) -> tuple[Arra
     """Return a module's outputs, and the error that each may have."""
     outputs = call_module(copy_module(module), batch)
     expected = _join(outputs)
-    if not np.isfinite(expected).all(axis=1).any():
-        why = "the module returns NaN or infinity, which operators reject. Pass a realistic example, and mask with -1e9"
+    if not _find_comparable_rows(expected).any():
+        why = "the module returns NaN or infinity for every input that was tried. Pass a realistic example"
         raise Invalid(Reason.NOT_FINITE, why)
     jittered = _run(perturb(module, list_trainable(module), JITTER), batch)
     finite, other = (np.where(np.isfinite(one), one, 0) for one in (expected, jittered))
@@ -169,6 +170,18 @@ def _require_close(found: Array, expected: Array, limits: Array, why: str) -> No
 
 
 def _find_errors(found: Array, expected: Array, limits: Array) -> Array:
-    """Return which outputs are wrong. A row for which the module is not finite is outside of its domain."""
+    """Return which outputs are wrong. An infinite output must match exactly."""
     with np.errstate(invalid="ignore"):
-        return np.asarray(np.isfinite(expected).all(axis=1, keepdims=True) & ~(np.abs(found - expected) <= limits))
+        is_right = (found == expected) | (np.abs(found - expected) <= limits)
+    return np.asarray(_find_comparable_rows(expected)[:, None] & ~is_right)
+
+
+def _find_comparable_rows(expected: Array) -> Array:
+    """Return which rows are within the module's domain, which are usually those with only finite outputs.
+
+    If there is none, the infinities are a mask, and a row counts if it has a finite output and no NaN.
+    """
+    is_finite = np.isfinite(expected)
+    if is_finite.all(axis=1).any():
+        return np.asarray(is_finite.all(axis=1))
+    return np.asarray(is_finite.any(axis=1) & ~np.isnan(expected).any(axis=1))

@@ -11,6 +11,7 @@ import pytest
 from tests.kit.graphs.networks import SPECIALS, build_network
 from tests.kit.scoring.float32 import FAMILIES, SAMPLES, WIDE_TILES, compute_bits, digest_network
 from tests.kit.scoring.fused_graphs import RULES
+from tests.kit.scoring.non_finite import FUSED_GRAPHS, run_fused_graph
 from tests.kit.sizes import on_random_networks
 from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
 from zarathustra.core.errors import Invalid
@@ -56,6 +57,13 @@ def test_graph_is_bit_identical_across_builds_and_batch_sizes(
         for number, kernels in enumerate(builds):
             batch = 1 + (seed + number) % SAMPLES
             assert digest_network(seed, family, kernels, batch) == expected, f"{kernels.name} in batches of {batch}"
+
+
+@on_random_networks
+def test_nan_and_infinity_spread_alike_in_every_build(builds: list[Kernels], networks: int) -> None:
+    for seed in range(FUSED_GRAPHS, FUSED_GRAPHS + networks // 5):
+        expected = run_fused_graph(Kernels(), seed)
+        assert all(np.array_equal(run_fused_graph(kernels, seed), expected) for kernels in builds), seed
 
 
 @pytest.mark.parametrize("op", ["Exp", "Log", "Sqrt", "Reciprocal", "Round"])

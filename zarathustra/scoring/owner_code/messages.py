@@ -28,6 +28,7 @@ from zarathustra.scoring.metrics import Round
 
 JOB_HEADER = struct.Struct("<16sId16sHH??I")
 MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
+CPU_SECONDS = 5  # the child's limit, which does not include the model's time
 
 
 class Kind(IntEnum):

@@ -153,7 +153,7 @@ class OwnerCode:
         """
         zygote = await self.start()
         conversation = Conversation(job, call_model)
-        seconds = self._round_seconds + model_seconds + CALL_SECONDS * max(0, job.calls - MAX_CALLS)
+        seconds = compute_round_seconds(job.calls, self._round_seconds) + model_seconds
         has_ended = False
         try:
             async with asyncio.timeout(seconds):
@@ -181,7 +181,7 @@ class Conversation:
         self._job = job
         self._call_model = call_model
         self._is_sandboxed = False
-        self._calls = 0
+        self._calls_left = job.calls if job.has_goal else 2 * job.calls  # other formats allow for a run with noise
         self._refusal: Reason | None = None  # a model error overrides whatever the owner's code reports
         self._last = b""
 
@@ -213,14 +213,15 @@ class Conversation:
 
     async def forward_model_call(self, call: bytes) -> bytes:
         """Forward a call to the model, unless an earlier call failed or the call limit is exceeded."""
-        self._calls += 1
-        if self._refusal is None and self._calls > 2 * self._job.calls:  # the run with noise counts too
+        self._calls_left -= 1
+        is_noisy = call[1:2] == b"\1"
+        uses_second_budget = is_noisy and self._job.has_goal  # only forged calls can, as its engine has no noise
+        if self._refusal is None and (self._calls_left < 0 or uses_second_budget):
             self._refusal = Reason.TOO_EXPENSIVE
         if self._refusal is None:
             answer = await self._call_model(call)
             if answer[:1] == OUTPUT_PREFIX:
                 return answer
-            is_noisy = call[1:2] == b"\1"
             self._refusal = Reason.UNSTABLE if is_noisy else _find_reason(answer[1:], MODEL_REASONS)
         return encode_error_response(self._refusal)
 
@@ -247,6 +248,11 @@ class Conversation:
         if signal_number:
             return Retry(Reason.CRASH, "a signal ended the evaluator", signal=signal_number)
         return Invalid(self._refusal or Reason.CRASH, "the evaluator exited without a result")
+
+
+def compute_round_seconds(calls: int, base_seconds: float = ROUND_SECONDS) -> float:
+    """Return the wall-clock limit of a round that may make this many calls."""
+    return base_seconds + CALL_SECONDS * max(0, calls - MAX_CALLS)
 
 
 def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, is_bit_exact: bool = False) -> RoundJob:

@@ -11,12 +11,13 @@ from importlib import import_module
 import numpy as np
 from numpy._core._multiarray_umath import __cpu_dispatch__, __cpu_features__  # type: ignore[import-not-found]
 
-from zarathustra.formats.python_imports import EXTENDED_IMPORTS, is_scipy
+from zarathustra.formats.python_imports import GOAL_IMPORTS, is_scipy
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.zygote import serve_forked
-from zarathustra.scoring.owner_code import program
+from zarathustra.scoring.owner_code import profiling, program
+from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 
-LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=5, has_randomness=False)
+LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=CPU_SECONDS, has_randomness=False)
 LAZY_IMPORTS = frozenset({"encodings.ascii", "encodings.latin_1", "encodings.unicode_escape", "numpy.ctypeslib"})
 
 
@@ -31,7 +32,7 @@ def main(descriptor: int, parent: int) -> None:
 
 def warm_up() -> None:
     """Import all that an evaluator may use except SciPy, because a sandboxed child cannot open files."""
-    for name in sorted(EXTENDED_IMPORTS | LAZY_IMPORTS):
+    for name in sorted(GOAL_IMPORTS | LAZY_IMPORTS | {profiling.__name__}):
         if not is_scipy(name):
             import_module(name)
     square = np.eye(2)

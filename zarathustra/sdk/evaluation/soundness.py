@@ -24,6 +24,7 @@ from zarathustra.sdk.evaluation.clipping import (
     format_share,
     measure_clipped_share,
 )
+from zarathustra.sdk.evaluation.durability import check_durability
 from zarathustra.sdk.evaluation.inspection import inspect_round
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.evaluation.probes import build_probes
@@ -56,6 +57,7 @@ async def validate_soundness(
     if spec.has_python_evaluator:
         await _require_no_negative_losses(score, job, runs, spec)
         await _require_model_matters(score, job, first)
+        warnings += await check_durability(score, job, list(runs), spec)
         if spec.has_open_architecture and not spec.metadata.has_raw_outputs:
             warnings.append(LOGITS)
     if not is_gated:

@@ -11,9 +11,10 @@ from services.performer.wiring import ROLE
 from zarathustra.core.digests import input_hash
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain, mean_score
+from zarathustra.core.statistics.worst_half import compute_certified_bound
 from zarathustra.core.task import Task
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.report import conclude
+from zarathustra.formats.report import WORST_HALF, conclude
 from zarathustra.operator.assessment import Assess, Assessment
 from zarathustra.operator.service import run_role
 from zarathustra.runtime.lifecycle import Runtime, run_service
@@ -51,13 +52,15 @@ def _falsify(truth: Assessment, task: Task, seed: Seed) -> Assessment:
     """Return the assessment with a perfect challenger score in every round. The result is self-consistent but false."""
     report = json.loads(truth.report)
     champion = tuple(Micro(score) for score in report["championRounds"])
-    gain = Micro(PERFECT_SCORE - mean_score(champion))
+    challenger = (PERFECT_SCORE,) * len(champion)
+    has_goal = report["bound"] == WORST_HALF
+    gain = compute_certified_bound(champion, challenger) if has_goal else Micro(PERFECT_SCORE - mean_score(champion))
     result = EvaluateResult(
         code=Code.VALID,
         reason=None,
         champion_rounds=champion,
-        challenger_rounds=(PERFECT_SCORE,) * len(champion),
-        gain=Gain(gain, gain, is_approximate=False),
+        challenger_rounds=challenger,
+        gain=Gain(gain, gain, is_approximate=has_goal, is_worst_half=has_goal),
         engine=report["engine"],
     )
     conclusion = conclude(result, task_id=task.task_id, input_hash=input_hash(task.input_root, seed))

@@ -10,7 +10,7 @@ from functools import cached_property
 
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.reasons import MACHINE_REASONS, Reason
+from zarathustra.core.reasons import LASTING_REASONS, Reason
 from zarathustra.scoring.pool import GetPriority
 from zarathustra.wire.evaluator import (
     MAX_REQUEST_BYTES,
@@ -179,7 +179,7 @@ class EvaluationQueue:
         try:
             end = encode_result(await self._evaluate(request, lambda: min(run.clients, default=Priority.LOW)))
         except Retry as error:
-            if error.reason not in MACHINE_REASONS:
+            if error.reason not in LASTING_REASONS:
                 raise
             end = error.reason
         finally:

@@ -9,8 +9,9 @@ from aiohttp import web
 from services.evaluator.evaluation_queue import EvaluationQueue, Forward
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.web.body import find_status, iter_body
-from zarathustra.wire.evaluator import PRIORITY_HEADER, SLOTS_HEADER, WORKERS_HEADER, Priority
+from zarathustra.wire.evaluator import FORMATS_HEADER, PRIORITY_HEADER, SLOTS_HEADER, WORKERS_HEADER, Priority
 
 T = TypeVar("T")
 Handler = Callable[[web.Request], Awaitable[web.Response]]
@@ -31,6 +32,7 @@ def build_evaluate_handler(queue: EvaluationQueue, forward: Forward | None = Non
 
         response = await respond(request, answer())
         response.headers.update({WORKERS_HEADER: str(queue.workers), SLOTS_HEADER: str(queue.slots)})
+        response.headers[FORMATS_HEADER] = ",".join(OPT_IN_FORMATS)
         return response
 
     return on_evaluate

@@ -19,7 +19,7 @@ from services.evaluator.handlers import run_while
 from services.evaluator.lending import SECONDS_HEADER, Replica
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.reasons import MACHINE_REASONS, Reason
+from zarathustra.core.reasons import LASTING_REASONS, Reason
 from zarathustra.operator.evaluator_client import post
 from zarathustra.runtime.http import parse_listen
 from zarathustra.runtime.lifecycle import Runtime
@@ -97,7 +97,7 @@ class Peers:
                 sending = post(self._http, self._get_url(peer, "evaluate"), body, headers=headers)
                 return (await run_while(partial(self._is_up, peer), sending)).require_body()
             except (Retry, Invalid) as error:
-                if error.reason in MACHINE_REASONS:  # another replica would fail too
+                if error.reason in LASTING_REASONS:  # another replica would fail too
                     raise
                 self._runtime.log.info("Peer did not evaluate", peer=peer, reason=error.reason.code)
         return None

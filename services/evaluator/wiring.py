@@ -26,6 +26,7 @@ from zarathustra.formats.architecture import (
 )
 from zarathustra.formats.engines import ENGINE_SPECS
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.versions import EARLY_FORMATS
 from zarathustra.runtime.http import build_app
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
@@ -33,6 +34,7 @@ from zarathustra.runtime.version import VERSION
 from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem, find_server_problem
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.scoring.owner_code.libraries import list_untested_libraries, score_or_abstain
 from zarathustra.scoring.pool import GetPriority, ScorerPool
 from zarathustra.scoring.provenance import describe_platform
 from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, Scorer
@@ -56,6 +58,8 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
         runtime.log.error("No compiled kernels fit this machine, so the engine float32 is not offered")
         engines = [engine for engine in engines if ENGINE_SPECS[engine].is_legacy]
     runtime.log.info("Engines chosen", engines=engines, kernels=kernels)
+    if untested := list_untested_libraries():
+        runtime.log.warning("Untested libraries: no verdict will be given if an owner's code fails", found=untested)
     me = Replica(secrets.token_hex(8), f"{VERSION}; {' '.join(engines)}; {describe_platform()}", settings.workers)
     async with (
         ScorerPool(settings.workers, scorer) as scorers,
@@ -127,11 +131,13 @@ def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evalu
 
     async def run(request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
         if unknown := set(list_opt_ins(request.architecture, request.evaluator)).difference(request.formats):
+            if not unknown.issubset(EARLY_FORMATS):
+                raise Retry(Reason.BAD_FORMAT, f"the calling service lacks {', '.join(sorted(unknown))}: upgrade it")
             # The caller runs an earlier release, and gets the result that release would give: see `evaluator.proto`.
             refusal = Reason.BAD_ARGUMENT if FLOAT32 in unknown and OPEN_FORMAT not in unknown else Reason.BAD_FORMAT
             return EvaluateResult(Code.EVALUATOR_FAILED, refusal, (), ())
         async with scorers.score_together(build_jobs(request), get_priority) as scoring, peers.spread(request, scoring):
-            result = await evaluate(scoring, request, "")
+            result = await evaluate(partial(score_or_abstain, scoring), request, "")
         result = replace(result, engine=f"{scoring.engine}; {describe_platform()}")
         elapsed = time.monotonic() - scoring.started
         reason = "" if result.reason is None else result.reason.code

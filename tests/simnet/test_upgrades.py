@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
+from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
 from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator
 from tests.kit.simnet import evaluator
 from tests.kit.simnet.accounts import OWNER_KEY
@@ -17,6 +18,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.formats.versions import has_goal
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -35,13 +37,15 @@ def use_evaluator(net: Simnet, position: int, evaluate: Evaluate) -> None:
     net.add(f"validator-{operator.number}", build_validator(operator, assess))
 
 
-async def settle_baseline(net: Simnet, raw_evaluator: bytes) -> tuple[Outcome, set[Code]]:
+async def settle_baseline(net: Simnet, raw_evaluator: bytes, **files: bytes) -> tuple[Outcome, set[Code]]:
     """Publish without the SDK's checks, as anybody can. Return the baseline's outcome and the codes proposed for it."""
     first = await open_project(net, terms=replace(TERMS, rounds=BLOCKS))
     client, earlier = net.open_client(OWNER_KEY), net.messages(Topic.EVALUATIONS)
     await client.writer.add(TRAINING_FILE)
+    await client.writer.add(BASE)
     params = (await net.fetch_project(first.project_id)).params
     params = replace(params, evaluator_cid=await client.writer.add(raw_evaluator))
+    params = replace(params, **{name: await client.writer.add(file) for name, file in files.items()})
     baseline = await net.wait_for_outcome(await client.market.create_project(params), BASELINE)
     assert net.facts(OperatorSlashed) == net.facts(TaskRejected) == []
     proposals = [one for one in net.messages(Topic.EVALUATIONS) if one not in earlier]
@@ -79,3 +83,27 @@ async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: 
 
         use_evaluator(net, position, evaluate)
     assert await settle_baseline(net, PYTHON_EVALUATOR) == (Outcome.EXPIRED, {Code.VALID})
+
+
+async def evaluate_as_0_7_0(request: EvaluateRequest) -> EvaluateResult:
+    """`test_release_0_7_0.py` checks this against the released code."""
+    if has_goal(request.evaluator):
+        return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_EVALUATOR, (), ())
+    return await evaluator.evaluate(request)
+
+
+@pytest.mark.parametrize(("behind", "outcome"), [(1, Outcome.NOT_IMPROVED), (2, Outcome.EVALUATOR_FAILED)])
+async def test_goal_that_is_enabled_too_early_slashes_nobody(net: Simnet, behind: int, outcome: Outcome) -> None:
+    for position in range(behind):
+        use_evaluator(net, position, evaluate_as_0_7_0)
+    found, _ = await settle_baseline(
+        net, goal_evaluator(), architecture_cid=ARCHITECTURE, parameters_cid=goal_weights(0.5)
+    )
+    assert found is outcome
+
+
+async def test_later_python_format_gets_no_verdict_even_if_it_is_enabled(net: Simnet) -> None:
+    for operator in net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/8",)))
+    later = goal_evaluator().replace(b"EVALUATOR_7", b"EVALUATOR_8")
+    assert await settle_baseline(net, later) == (Outcome.EXPIRED, set())

@@ -5,12 +5,13 @@ These features are opt-in because operators on older software versions do not su
 
 from contextlib import suppress
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMATS
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.versions import find_opt_in_format
+from zarathustra.formats.versions import find_later_format, find_opt_in_format
 
 
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
@@ -32,6 +33,15 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
         if document.get("format") in MODULE_FORMATS:
             names += MODULE_FORMATS[: MODULE_FORMATS.index(document["format"]) + 1]
     return names
+
+
+def require_known_format(evaluator: bytes) -> None:
+    """Raise Retry(BAD_FORMAT) if a Python evaluator declares a later release's format, so that operators abstain.
+
+    Calling the file invalid instead would let a quorum that has not upgraded yet end a sound project.
+    """
+    if name := find_later_format(evaluator):
+        raise Retry(Reason.BAD_FORMAT, f"{name} needs a newer release of Zarathustra")
 
 
 def list_open_formats(architecture: bytes) -> list[str]:

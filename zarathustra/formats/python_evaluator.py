@@ -119,6 +119,8 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool =
     """
     if len(raw) > MAX_EVALUATOR_BYTES:
         raise Invalid(Reason.OVERSIZE, "evaluator is too long", length=len(raw), limit=MAX_EVALUATOR_BYTES)
+    if later := versions.find_later_format(raw):
+        raise _invalid(f"{later} needs a newer release of Zarathustra")
     tree, is_bit_exact = _parse(raw), get_engine_or_cpu(engine).is_bit_exact
     imports = dict(iter_imports(remove_unreachable_blocks(tree) if is_extended else tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
@@ -182,10 +184,20 @@ def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
     `evaluator/3` are checked. Other evaluators may use the name `LEVEL` for anything.
     """
     level = versions.find_level(raw)
-    if is_declared and level is None and not versions.has_goal(raw):
-        raise _invalid(f"`{versions.DECLARATION}` must be on a line of its own, among the first imports")
+    imports_goal = any(map(_imports_goal_format, tree.body))
+    if is_declared and level is None and not (imports_goal and versions.has_goal(raw)):
+        declaration = versions.GOAL_DECLARATION if b"EVALUATOR_7" in raw else versions.DECLARATION
+        raise _invalid(f"`{declaration}` must be on a line of its own, among the first imports")
+    if level and imports_goal:  # on earlier releases, that import fails
+        raise _invalid(f"the evaluator declares both {versions.EVALUATOR_3} and {versions.EVALUATOR_7}")
     if level and dict(_iter_constants(tree, {"LEVEL"})).get("LEVEL", float(LEVEL)) != float(level):
         raise _invalid("LEVEL must be set once, on a line of its own, such as LEVEL = 0.0001")
+
+
+def _imports_goal_format(node: ast.stmt) -> bool:
+    if not isinstance(node, ast.ImportFrom) or node.module != versions.__name__:
+        return False
+    return any(alias.name == "EVALUATOR_7" for alias in node.names)
 
 
 def _validate_function(tree: ast.Module, *, has_data: bool) -> None:

@@ -27,7 +27,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMATS
+from zarathustra.formats.architecture import ARCHITECTURE_4, FLOAT32, MODULE_FORMATS, OPEN_FORMATS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import parse_object
 
@@ -43,6 +43,8 @@ EVALUATOR_7: Final = "evaluator/7"
 OPT_IN_JSON_FORMATS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
 OPT_IN_EVALUATORS: Final = (*OPT_IN_JSON_FORMATS, EVALUATOR_7)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS, *MODULE_FORMATS)  # `float32` covers both sizes
+# The formats up to release 0.7.0. If a service or its evaluator lacks any other, the operator gives no verdict.
+EARLY_FORMATS: Final = (*OPT_IN_JSON_FORMATS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_JSON_FORMATS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
 ALTERNATIVES: Final = {
@@ -87,6 +89,12 @@ def find_declared_format(evaluator: bytes) -> str:
         return EVALUATOR_3
     later = _DECLARED_LATER.match(evaluator)
     return f"evaluator/{int(later[1])}" if later else ""
+
+
+def find_later_format(evaluator: bytes) -> str:
+    """Return the format that a Python evaluator declares if only a later release knows it, or else ""."""
+    name = find_declared_format(evaluator)
+    return "" if name in OPT_IN_EVALUATORS else name
 
 
 def has_goal(evaluator: bytes) -> bool:

@@ -19,14 +19,14 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
-from zarathustra.core.reasons import MACHINE_REASONS, LaterReason, Reason
+from zarathustra.core.reasons import LASTING_REASONS, MACHINE_REASONS, LaterReason, Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Cid, ProjectId, Seed
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_any_architecture
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_opt_ins, require_known_format
 from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_parameters_bytes
 from zarathustra.formats.report import conclude, unavailable_result
 from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
@@ -131,8 +131,9 @@ class Assessor:
 
         Raises:
             Retry: An artefact or the evaluator service is unreachable, or the evaluation exceeds this machine's limits
-                (one of `MACHINE_REASONS`). The latter is cached, so the same input fails again immediately. Also
-                raised instead of EVALUATOR_FAILED for a claim whose test set has passed its check.
+                (one of `LASTING_REASONS`). The latter is cached, so the same input fails again immediately. Also
+                raised instead of EVALUATOR_FAILED for a claim whose test set has passed its check, and for the format
+                of a later release.
             Invalid: The evaluator service rejects the request.
             ChallengerAbsent: No node has the challenger's weights. With `gives_up_on_challenger`, the result has
                 the code UNAVAILABLE instead.
@@ -147,7 +148,7 @@ class Assessor:
         except _EarlyResult as end:
             result = end.result
         except Retry as error:
-            if error.reason in MACHINE_REASONS:
+            if error.reason in LASTING_REASONS:
                 self._unfinished[key] = error.reason
             raise
         if task.kind is TaskKind.CLAIM and result.code is Code.EVALUATOR_FAILED:
@@ -173,6 +174,7 @@ class Assessor:
         The contents are not kept, because many tasks may be waiting for memory.
         """
         architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
+        require_known_format(evaluator)
         base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
         max_bytes, max_base_bytes, has_exact_engine = _read_architecture_limits(architecture)
         parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # the same file for a baseline

@@ -5,11 +5,14 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.versions import EARLY_FORMATS, OPT_IN_FORMATS
 from zarathustra.operator.priority import get_priority
 from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
 from zarathustra.wire.evaluator import (
+    FORMATS_HEADER,
     MAX_RESULT_BYTES,
     PRIORITY_HEADER,
     SLOTS_HEADER,
@@ -70,7 +73,10 @@ class EvaluatorClient:
             reply = await post(self._http, url, body, headers=headers)  # another replica may answer
         workers = _parse_number(reply, WORKERS_HEADER, default=self.workers)  # earlier releases do not report slots
         self.workers = max(1, _parse_number(reply, SLOTS_HEADER, default=workers))
-        return decode_result(reply.require_body())
+        result = decode_result(reply.require_body())
+        if result.code is Code.EVALUATOR_FAILED:
+            _require_formats(request, reply)
+        return result
 
     async def probe(self) -> None:
         """Check that the evaluator service is ready. Raises Retry(EVALUATOR_UNREACHABLE)."""
@@ -88,6 +94,13 @@ class EvaluatorClient:
         if response.status != 200:
             raise Retry(Reason.EVALUATOR_UNREACHABLE, "ask evaluator", path=path, answer=f"status {response.status}")
         return response.body
+
+
+def _require_formats(request: EvaluateRequest, reply: Reply) -> None:
+    """Raise Retry(BAD_FORMAT) if the service is too old for a project, because it then blames the owner's files."""
+    known = {*EARLY_FORMATS, *reply.headers.get(FORMATS_HEADER, "").split(",")}
+    if missing := [name for name in list_opt_ins(request.architecture, request.evaluator) if name not in known]:
+        raise Retry(Reason.BAD_FORMAT, f"the evaluator service lacks {', '.join(missing)}: upgrade it")
 
 
 async def post(

@@ -19,7 +19,7 @@ from zarathustra.core.promotion import FAILED_ROUND, ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain  # noqa: TID251
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_opt_ins, require_known_format
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.scoring.holdout import validate_baseline
@@ -37,6 +37,7 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
     and INVALID if only the challenger fails. Retry errors propagate, because they say nothing about either model. If
     the failure cannot be attributed, this raises Retry(CRASH), and the evaluation task ends as UNFINISHED.
     """
+    require_known_format(request.evaluator)
     champion_job, challenger_job = build_jobs(request)
     try:
         champion = await score(champion_job)

@@ -18,6 +18,7 @@ from zarathustra.wire.varint import encode_varint
 
 WORKERS_HEADER = "X-Workers"  # response header: how many models are scored concurrently
 SLOTS_HEADER = "X-Slots"  # response header: how many requests per priority a client may have open
+FORMATS_HEADER = "X-Formats"  # response header from 0.8.0 on: the opt-in formats that the service knows
 PRIORITY_HEADER = "X-Priority"  # request header: a `Priority`. Kept out of the body, which is the cache key
 MAX_RESULT_BYTES = 64 * 1024  # far more than two scores per round (at most 128 rounds) and a short text
 MAX_DETAIL_LENGTH = 200  # shares the report's 4 KiB with the round scores

@@ -9,6 +9,7 @@ import pytest
 from aiohttp import web
 
 from tests.kit.scoring.artefacts import square_request
+from tests.kit.scoring.goal_projects import goal_request
 from tests.kit.waiting import let_others_run, within
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Code
@@ -158,3 +159,11 @@ def test_malformed_service_address_is_rejected(address: str) -> None:
     with pytest.raises(Invalid) as caught:
         EvaluatorClient(address)
     assert caught.value.reason is Reason.BAD_SETTING
+
+
+async def test_service_that_lacks_a_format_cannot_blame_the_owner() -> None:
+    failed = EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_EVALUATOR, (), ())
+    async with connect(answer_with(body=encode_result(failed))) as client:
+        assert await client.evaluate(square_request()) == failed
+        with pytest.raises(Retry, match="lacks evaluator/7"):
+            await client.evaluate(goal_request())

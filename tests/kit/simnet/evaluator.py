@@ -62,10 +62,12 @@ def _run_python(architecture: Architecture, job: ScoringJob) -> ModelRun:
     declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
     tensors = parse_model(architecture, job.base, job.parameters)
     name = architecture.inputs[0].id
-    rounds = [
-        run_owner_code(build_round_job(job, declared, number), lambda x: _run(architecture, tensors, {name: x}))
-        for number in range(job.rounds)
-    ]
+
+    def model(x: Columns) -> Columns:
+        output = _run(architecture, tensors, {name: x.reshape(len(x), -1)})
+        return output.reshape(len(x), *architecture.returns[0].shape) if architecture.returns else output
+
+    rounds = [run_owner_code(build_round_job(job, declared, number), model) for number in range(job.rounds)]
     return join_rounds(rounds, declared.samples)
 
 

@@ -14,6 +14,7 @@ from services.evaluator.evaluation_queue import EvaluationQueue
 from services.evaluator.handlers import build_evaluate_handler
 from tests.kit.scoring.artefacts import SQUARE, square_request
 from tests.kit.scoring.evaluator_service import run_evaluator
+from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
 from tests.kit.scoring.holdout import holdout_evaluator, holdout_request
 from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
@@ -22,6 +23,7 @@ from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.formats.versions import EARLY_FORMATS
 from zarathustra.operator.evaluator_client import EvaluatorClient, post
 from zarathustra.operator.priority import use_priority
 from zarathustra.runtime.http import serve_http
@@ -146,3 +148,24 @@ async def test_oversized_request_is_rejected_without_an_evaluation() -> None:
         error = await refusal(address, square_request(challenger=bytes(MAX_REQUEST_BYTES)))
     assert error.reason in (Reason.OVERSIZE, Reason.EVALUATOR_UNREACHABLE)  # the rejection may interrupt the upload
     assert queue.pending == 0
+
+
+async def test_format_that_the_service_or_its_caller_lacks_gets_no_result(tmp_path: Path) -> None:
+    later = goal_evaluator().replace(b"EVALUATOR_7", b"EVALUATOR_8")
+    async with run_evaluator(tmp_path / "socket") as address, EvaluatorClient(f"tcp:{address}") as client:
+        assert (await client.evaluate(goal_request())).gain.is_worst_half
+        assert (await client.evaluate(goal_request(rounds=17))).code is Code.EVALUATOR_FAILED
+        for evaluator, formats in ((None, EARLY_FORMATS), (later, ()), (later, (*EARLY_FORMATS, "evaluator/8"))):
+            with pytest.raises(Retry) as caught:
+                await client.evaluate(goal_request(evaluator, formats=formats))
+            assert caught.value.reason is Reason.BAD_FORMAT
+
+
+async def test_service_with_untested_numpy_is_ready_but_certifies_no_failure(tmp_path: Path) -> None:
+    (tmp_path / "numpy-9.0.dist-info").mkdir()
+    (tmp_path / "numpy-9.0.dist-info" / "METADATA").write_text("Name: numpy\nVersion: 9.0\n")
+    async with run_evaluator(tmp_path / "socket", PYTHONPATH=str(tmp_path)) as address:
+        async with EvaluatorClient(f"tcp:{address}") as client:
+            assert (await client.evaluate(goal_request())).code is Code.VALID
+        error = await refusal(f"tcp:{address}", goal_request(goal_evaluator("loss = np.removed(x)")))
+    assert (type(error), error.reason) == (Retry, Reason.UNTESTED_LIBRARY)

@@ -1,0 +1,43 @@
+"""An operator's steps from a request to a vote, as a script that also runs on the code of release 0.7.0.
+
+It reads pickled requests and proposals from its standard input, and writes its own proposals and its votes.
+"""
+
+import asyncio
+import pickle
+import sys
+
+from zarathustra.core.decision import Answer, decide
+from zarathustra.core.errors import Invalid, Unknown
+from zarathustra.core.promotion import Scores
+from zarathustra.core.types import Evaluation
+from zarathustra.formats.report import check_report, conclude
+from zarathustra.scoring.evaluation import evaluate
+from zarathustra.scoring.scorer import Scorer
+
+HASH = bytes(32)
+
+
+async def propose(requests):
+    async with Scorer() as scorer:
+        return [conclude(await evaluate(scorer.score, one, ""), task_id=HASH, input_hash=HASH) for one in requests]
+
+
+def vote(theirs, ours):
+    """Vote more strictly than a validator, which never rejects a mere mismatch in a Python evaluator's scores."""
+    scores = theirs.scores
+    numbers = scores.champion_score, scores.challenger_score, scores.gain_lower_bound
+    evaluation = Evaluation(HASH, 0, bytes(20), HASH, scores.code, *numbers, HASH)
+    try:
+        check_report(theirs.report, evaluation)
+    except Unknown:
+        return Answer.ABSTAIN
+    except Invalid:
+        return Answer.REJECT
+    return decide(Scores.of(evaluation), ours.scores, tolerance=0).answer
+
+
+if __name__ == "__main__":
+    given, proposed = pickle.load(sys.stdin.buffer)  # noqa: S301
+    own = asyncio.run(propose(given))
+    pickle.dump((own, list(map(vote, proposed, own))), sys.stdout.buffer)

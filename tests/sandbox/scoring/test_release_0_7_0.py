@@ -1,0 +1,47 @@
+"""Runs the scoring and voting code of release 0.7.0, from git, against that of this release."""
+
+import asyncio
+import pickle
+import subprocess
+import sys
+from dataclasses import replace
+
+import pytest
+
+from tests.kit.released_code import extract_release
+from tests.kit.scoring import lone_operator
+from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
+from zarathustra.core.decision import Answer
+from zarathustra.core.outcomes import Code
+from zarathustra.formats.versions import GOAL_DECLARATION
+
+
+def without_goal(body, settings=""):
+    return goal_request(goal_evaluator(body, settings).replace(b"EVALUATOR_7", b"EVALUATOR_3", 1))
+
+
+WITH_GOAL = [goal_request(), goal_request(challenger=-1), replace(goal_request(), challenger=b"junk")]
+PUBLISHED = [
+    without_goal("loss = model(x) + np.random.default_rng().random()"),
+    without_goal("loss = model(x) + statistics.NormalDist().samples(8)", "import statistics"),
+    without_goal("loss = [model([1.0]) for _ in range(80)]"),  # twice its CALLS
+    without_goal("loss = np.isnan(model(x * np.nan))", "HANDLES_NON_FINITE = True"),
+    without_goal("loss = model(x)", "import random"),
+    without_goal("loss = model(x)", GOAL_DECLARATION),
+]
+
+
+@pytest.mark.slow
+def test_releases_abstain_on_a_goal_and_agree_on_everything_else(tmp_path):
+    requests = WITH_GOAL + PUBLISHED
+    new = asyncio.run(lone_operator.propose(requests))
+    environment = {"PYTHONPATH": str(extract_release("68ced7b9", tmp_path))}
+    command = [sys.executable, "-P", lone_operator.__file__]
+
+    output = subprocess.check_output(command, input=pickle.dumps((requests, new)), env=environment)  # noqa: S603
+
+    old, old_votes = pickle.loads(output)  # noqa: S301
+    expected = [Answer.ABSTAIN] * len(WITH_GOAL) + [Answer.APPROVE] * len(PUBLISHED)
+    assert old_votes == list(map(lone_operator.vote, old, new)) == expected
+    failed, valid = 3 * [Code.EVALUATOR_FAILED], 3 * [Code.VALID]
+    assert [one.scores.code for one in old] == failed + valid + failed

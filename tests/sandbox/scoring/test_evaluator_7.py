@@ -22,6 +22,7 @@ from zarathustra.scoring.owner_code.runner import build_round_job
 from zarathustra.scoring.pool import ScorerPool
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.durability import check_durability, profile_round
+from zarathustra.sdk.evaluation.unsandboxed import score_unsandboxed
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
@@ -173,3 +174,8 @@ async def test_profile_counts_calls_and_ignores_other_warnings(scorer):
     profile = await profile_round(scorer.score, build_job(CAPPED + "\nnp.log(-x)"))
     assert (profile.calls, profile.deprecation) == (20, "")
     assert 0 < profile.loop.cpu < profile.total.cpu
+
+
+async def test_profile_without_a_sandbox_has_deprecations_but_no_times():
+    profile = await profile_round(score_unsandboxed, build_job(CAPPED, "TABLE = np.row_stack([1])"))
+    assert (profile.total, profile.deprecation[:6]) == ((0, 0), "line 5")

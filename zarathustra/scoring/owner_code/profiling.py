@@ -1,6 +1,6 @@
 """Profiles one round of a Python evaluator inside the sandbox: its time, its calls and its deprecation warnings.
 
-A client appends `WRAPPER` to the evaluator. The profile leaves the sandbox as the text of an exception, which also ends
+A client appends a wrapper to the evaluator. The profile leaves the sandbox as the text of an exception, which also ends
 the evaluation. Hostile code can forge it, so it serves only to advise the owner.
 """
 
@@ -16,7 +16,6 @@ from numpy.exceptions import VisibleDeprecationWarning
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 from zarathustra.scoring.owner_code.program import FILE_NAME, Model
 
-WRAPPER: Final = f'\nevaluate = __import__("{__name__}", fromlist=["wrap"]).wrap(evaluate)\n'.encode()
 DEPRECATIONS: Final = (DeprecationWarning, FutureWarning, VisibleDeprecationWarning)
 _REPORT: Final = re.compile(r"ValueError: profile (\d+)" + 4 * r" (\d+\.\d+)" + " (.*)")
 
@@ -42,6 +41,11 @@ class Profile(NamedTuple):
         return Times(self.total.cpu + more_loops * self.loop.cpu, self.total.wall + more_loops * self.loop.wall)
 
 
+def write_wrapper(*, is_sandboxed: bool) -> bytes:
+    """Return the line to append to an evaluator. An import statement would not pass validation."""
+    return f'\nevaluate = __import__("{__name__}", fromlist=["wrap"]).wrap(evaluate, {is_sandboxed=})\n'.encode()
+
+
 def parse_profile(detail: str) -> Profile | None:
     """Find the profile in the detail of an evaluator's failure."""
     if found := _REPORT.search(detail):
@@ -51,14 +55,16 @@ def parse_profile(detail: str) -> Profile | None:
     return None
 
 
-def wrap(evaluate: Callable[..., object]) -> Callable[..., NoReturn]:
+def wrap(evaluate: Callable[..., object], *, is_sandboxed: bool) -> Callable[..., NoReturn]:
     """Return an `evaluate` that raises its round's profile. The evaluator's file must call this at its top level."""
     file = sys._getframe(1)
-    import_seconds = time.process_time()
+    import_seconds = time.process_time() if is_sandboxed else 0.0
 
     def profile(model: Model, *others: object) -> NoReturn:
         deprecations = _record_deprecations()
         calls, total, loop = _time_round(evaluate, model, others)
+        if not is_sandboxed:  # the clocks would include the model, and all of this process's earlier work
+            total = loop = Times(0.0, 0.0)
         if 2 * import_seconds + total.cpu < CPU_SECONDS:  # the top level first ran while no warnings were recorded
             exec(file.f_code, {"__name__": file.f_globals["__name__"]})  # noqa: S102  (in the sandbox)
         seconds = " ".join(f"{value:.5f}" for value in (*total, *loop))

@@ -12,9 +12,10 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
-from zarathustra.scoring.owner_code.profiling import WRAPPER, Profile, Times, parse_profile
+from zarathustra.scoring.owner_code.profiling import Profile, Times, parse_profile, write_wrapper
 from zarathustra.scoring.owner_code.runner import compute_round_seconds
 from zarathustra.scoring.scorer import DEFAULT_SCORE_SECONDS, LARGE_TIMES
+from zarathustra.sdk.evaluation.unsandboxed import score_unsandboxed
 
 MAX_ROUNDS: Final = 4  # that are profiled
 NEAR_LIMIT: Final = 0.5  # an operator's CPU may be half as fast as the owner's
@@ -30,9 +31,10 @@ async def check_durability(score: Score, job: ScoringJob, seeds: Sequence[Seed],
 
 
 async def profile_round(score: Score, job: ScoringJob) -> Profile | None:
-    """Profile a job's first round in the sandbox. Returns None if the round fails."""
+    """Profile a job's first round. Returns None if the round fails. Without the sandbox, all times are 0."""
+    wrapper = write_wrapper(is_sandboxed=score is not score_unsandboxed)
     try:
-        await score(replace(job, evaluator=job.evaluator + WRAPPER, skips_failed_rounds=False))
+        await score(replace(job, evaluator=job.evaluator + wrapper, skips_failed_rounds=False))
     except (Invalid, Retry) as error:
         return parse_profile(str(error.details.get("detail")))
     return None

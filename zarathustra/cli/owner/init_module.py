@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import click
 
-from zarathustra.cli.context import FILE
+from zarathustra.cli.context import FILE, PathType
 from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.network.config import Network
@@ -33,8 +33,8 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
         ),
         click.option(
             "--weights",
-            type=FILE,
-            help="With --module: the trained state dict to beat. An untrained model gives rewards away.",
+            type=PathType(exists=True, path_type=Path),
+            help="With --module: the trained checkpoint to beat. An untrained model gives rewards away.",
         ),
         click.option(
             "--goal",

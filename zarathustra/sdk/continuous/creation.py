@@ -79,6 +79,12 @@ async def create_project(
     options.progress("scoring it in torch")
     prepared = prepare_evaluator(file, signature, spec.fixed_architecture, options)
     spec = spec.extend(evaluator=prepared.source)
+    warnings = [
+        *prepared.warnings,
+        *check_trainability(signature, converted, file, options.metric),
+        *check_adapter(module),
+    ]
+    del signature  # its float32 copy of a large model makes way for the operators' worker
 
     options.progress("scoring it as operators will")
     artefacts = Artefacts.from_spec(spec, converted.weights, data=file.data, base=converted.base)
@@ -86,8 +92,7 @@ async def create_project(
     baseline, plan = spec.measure.average(scores), prepared.plan
     work = _estimate_work(spec.fixed_architecture, plan, round_seconds)
 
-    source, warnings = (options.source or find_source(module, options.call)).encode(), list(prepared.warnings)
-    warnings += check_trainability(signature, converted, file, options.metric) + check_adapter(module)
+    source = (options.source or find_source(module, options.call)).encode()
     if len(source) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
         source = b""
         warnings.append("The module's source is left out, because it is longer than 64 KiB.")

@@ -53,10 +53,11 @@ def build_module(name: str, checkpoint: Path | None) -> tuple[torch.nn.Module, s
 def _load_checkpoint(module: torch.nn.Module, path: Path) -> None:
     from safetensors.torch import load_file
 
-    with suppress(Exception):  # only torch's own loading initializes lazy layers, and restores extra state
-        state = load_file(path) if path.suffix == ".safetensors" else torch.load(path, "cpu", weights_only=True)
-        module.load_state_dict(state)
-        return
+    if path.is_file():
+        with suppress(Exception):  # only torch's own loading initializes lazy layers, and restores extra state
+            state = load_file(path) if path.suffix == ".safetensors" else torch.load(path, "cpu", weights_only=True)
+            module.load_state_dict(state)
+            return
     try:
         _load_submission(module, path)
     except Invalid as error:
@@ -90,7 +91,7 @@ def find_source(module: torch.nn.Module, call: object = None) -> str:
     if inspect.isfunction(call):
         classes.append(call)
     files = {kind: Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or "") for kind in classes}
-    own = [one for one in files.values() if one.is_file() and not {"site-packages", "dist-packages"} & set(one.parts)]
+    own = [path for kind, path in files.items() if path.is_file() and not _is_installed(kind.__module__, path)]
     listing = indent(f"The project's model has these layers:\n{module!r}\n", "# ")
     published = dict.fromkeys(path for path in own if path in (own[0], files.get(call)))
     sources = [
@@ -98,6 +99,14 @@ def find_source(module: torch.nn.Module, call: object = None) -> str:
         for path in published
     ]
     return "\n\n\n".join([*sources, listing]).lstrip()
+
+
+def _is_installed(module_name: str, path: Path) -> bool:
+    """Return whether a file belongs to a library, even one that `pip install --target` has put elsewhere."""
+    if {"site-packages", "dist-packages"} & set(path.parts):
+        return True
+    package = module_name.partition(".")[0]
+    return any(any(folder.parent.glob("*.dist-info")) for folder in path.parents if folder.name == package)
 
 
 def _extract_definitions(file: OwnFile, names: set[str]) -> str:

@@ -11,7 +11,7 @@ from zarathustra.cli.help_layout import SectionedGroup
 FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
     "To pay for better weights, as an owner": {
         "config init --network URL": "Create your account. URL is a network's website.",
-        'project init FOLDER --module FILE:CLASS \\\n      --evaluator FILE --weights FILE --goal VALUE --reward "1 ETH"': (
+        "project init FOLDER --module FILE:CLASS \\\n      --weights FILE --evaluator FILE --goal VALUE": (
             "Package your PyTorch module and its test."
         ),
         "project check FOLDER": "Test it as operators will, for free.",

@@ -31,12 +31,16 @@ def _select_all(_rng: np.random.Generator, output: Array) -> Array:
 
 
 def _select_some_samples(rng: np.random.Generator, output: Array) -> Array:
-    return (rng.random(output.shape[:1]) < 0.5).reshape(output.shape[:1] + (1,) * (output.ndim - 1))
+    return np.asarray(rng.random(output.shape[:1]) < 0.5).reshape(output.shape[:1] + (1,) * (output.ndim - 1))
+
+
+def _select_one_value(rng: np.random.Generator, output: Array) -> Array:
+    return np.asarray(np.arange(output.size) == int(rng.random() * output.size)).reshape(output.shape)
 
 
 def _select_one_column(rng: np.random.Generator, output: Array) -> Array:
     columns = output.shape[-1] if output.ndim else 1
-    return (np.arange(columns) == int(rng.random() * columns)).reshape(output.shape[-1:])
+    return np.asarray(np.arange(columns) == int(rng.random() * columns)).reshape(output.shape[-1:])
 
 
 # Each probe's description, its pattern, and whether it affects only one of a round's calls.
@@ -44,6 +48,7 @@ PROBES: Final[tuple[tuple[str, Pattern, bool], ...]] = (
     ("all outputs", _select_all, False),
     ("the outputs for some samples", _select_some_samples, False),
     ("some outputs of one call", _select_one_column, True),
+    ("single outputs", _select_one_value, True),
 )
 
 

@@ -51,7 +51,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
         notes = {
             "reward": f"{reward} for the whole way to the goal; {first_step}",
             "beyond it": f"gains past the goal are paid too, so you may spend the whole pool of {show(terms.pool)}",
-            "entry": f"{terms.rounds} test rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
+            "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
         }
     return {
         **notes,

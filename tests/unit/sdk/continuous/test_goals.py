@@ -1,0 +1,95 @@
+"""Tests the scale, the warnings and the prices that follow from an owner's goal."""
+
+from dataclasses import replace
+from math import asinh, nan
+
+import numpy as np
+import pytest
+
+from tests.kit.worst_half import to_scores
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import RewardRule
+from zarathustra.sdk.continuous.goals import Baseline, Objective, choose_scale
+from zarathustra.sdk.continuous.prices import derive_prices
+from zarathustra.sdk.evaluation.lucky_wins import check_luck
+from zarathustra.sdk.projects.folder import load_terms
+from zarathustra.sdk.publishing.folders import ANY_LIMITS
+from zarathustra.sdk.templates.folders import SCAFFOLD
+
+ETH = 10**18
+NORMAL = np.random.default_rng(0).normal(size=(16, 1000))
+HITS = 1.0 * (NORMAL < 1)
+SKEWED = np.array([0.8] * 15 + [4])
+
+
+def choose(values, **statements):
+    baseline = Baseline(values.ravel(), values.mean(axis=1), (values.min(), values.max()), samples=1000)
+    scale, warnings = choose_scale(baseline, Objective("value", **statements), batch_rounds=1)
+    return scale, " ".join(warnings)
+
+
+@pytest.mark.parametrize(
+    ("values", "is_higher_better", "goal", "best"),
+    [(NORMAL**2, None, 0.01, 0), (-(NORMAL**2), True, -0.01, 0), (HITS, True, 0.99, 1), (-HITS, False, -0.99, -1)],
+)
+def test_limit_that_the_baseline_touches_is_the_best_value(values, is_higher_better, goal, best):
+    scale, warnings = choose(values, goal=goal, is_higher_better=is_higher_better)
+
+    assert (scale.best, scale.goal, warnings) == (best, goal, "")
+    assert (goal - best) * scale.scale == pytest.approx(1)
+
+
+@pytest.mark.parametrize(("values", "is_higher_better", "goal"), [(0.9 + NORMAL**2, None, 0.1), (HITS, True, 50)])
+def test_pay_is_almost_linear_without_a_sure_limit(values, is_higher_better, goal):
+    scale, warnings = choose(values, goal=goal, is_higher_better=is_higher_better)
+
+    assert (scale.best, scale.scale) == (goal, pytest.approx(1 / (values.mean() - goal)))
+    assert "set `best`" in warnings
+
+
+@pytest.mark.parametrize(
+    ("goal", "cause"),
+    [(2, "no better than"), (-1, "beyond the best"), (nan, "finite"), (0.9999 * np.mean(NORMAL**2), "harder goal")],
+)
+def test_unsuitable_goal_is_refused(goal, cause):
+    with pytest.raises(Invalid, match=cause):
+        choose(NORMAL**2, goal=goal, stated_best=0)
+
+
+def test_perfect_goal_becomes_one_that_the_test_can_resolve():
+    assert choose(NORMAL**2, goal=0)[0].goal == pytest.approx(0.001, rel=0.05)
+    assert choose(HITS, goal=1, is_higher_better=True)[0].goal == 0.9916
+
+
+@pytest.mark.parametrize("values", [HITS, HITS.mean(axis=1, keepdims=True)])
+def test_goal_with_too_few_errors_names_the_samples_needed(values):
+    assert "Use 8,000 samples" in choose(values, goal=0.999, stated_best=1, is_higher_better=True)[1]
+
+
+def test_goal_below_the_noise_of_a_perfect_model_gets_a_warning():
+    assert "operators may disagree" in choose(1 + NORMAL, goal=0.001, stated_best=0)[1]
+    assert not choose(1 + NORMAL, goal=0.1, stated_best=0)[1]
+
+
+@pytest.mark.parametrize("goal", [0.99, 0.9, 0.5, 0.001])
+@pytest.mark.parametrize("reward", [ETH, 100 * ETH])
+def test_prices_suit_the_contract_and_no_win_earns_less_than_a_fee(goal, reward):
+    way = round(1e6 * (asinh(1 / goal) - asinh(1)))
+
+    prices = derive_prices(reward, ETH // 1000, way, to_scores([1 / goal] * 16), 32)
+
+    assert prices.rate * way == pytest.approx(reward, rel=1e-3)
+    assert prices.rate * prices.min_gain >= prices.fee == reward // 500
+    assert 0 < 10 * prices.tolerance <= prices.min_gain < 0.02 * way
+
+
+def test_skewed_rounds_raise_the_fee_until_luck_does_not_pay():
+    scores = to_scores(1000 * SKEWED)
+    prices = derive_prices(ETH, 1, 6_720_000, scores, 32)
+    terms = replace(load_terms(SCAFFOLD, ANY_LIMITS), reward_rule=RewardRule.LINEAR, max_reward=ETH, rounds=32)
+    terms = replace(terms, reward_rate=prices.rate, fee=prices.fee, min_gain=prices.min_gain)
+
+    assert check_luck(scores, terms) == []
+    assert "by luck" in check_luck(scores, replace(terms, fee=ETH // 500))[0]
+    with pytest.raises(Invalid, match="luck would pay"):
+        check_luck(to_scores(1000 + 100 * NORMAL[0]), replace(terms, rounds=16, fee=1, min_gain=1))

@@ -192,6 +192,8 @@ def main() -> int:
     except KeyboardInterrupt:
         print("checks: stopped; --resume goes on from here")
         return 130
+    if os.environ.get("CI") == "true":
+        print(format_failures(results))
     print(f"\n{NEXT_STEP if is_first else format_table(results)}")
     return report(results)
 
@@ -228,6 +230,11 @@ def run(
     progress.forget(due)
     running = run_checks(due, cores=cores, environment=variables, on_result=progress.record, quiet=quiet)
     return earlier + asyncio.run(running)
+
+
+def format_failures(results: Sequence[Result]) -> str:
+    """Repeat the output of the failed checks, because CI may show only the end of a long log."""
+    return "".join(f"\n=== {result.check.name} failed\n{result.failure}" for result in results if not result.is_passed)
 
 
 def format_table(results: Sequence[Result]) -> str:

@@ -44,6 +44,7 @@ class Result:
     is_passed: bool
     seconds: float
     skipped: int = 0  # the number of skipped tests in the command's output
+    failure: str = ""  # the output of a command that has failed
 
 
 async def run_checks(
@@ -112,7 +113,7 @@ async def _run(check: Check, slots: _Cores, environment: Mapping[str, str], *, q
         is_passed, verdict = False, "failed, because CI requires that a test runs and all were skipped,"
     heading = f"{check.name}: {verdict} after {seconds:.1f} s"
     print(heading if quiet and is_passed else f"\n=== {heading}\n{text}", flush=True)
-    return Result(check, is_passed, seconds, count_skipped(text))
+    return Result(check, is_passed, seconds, count_skipped(text), "" if is_passed else text)
 
 
 def count_skipped(output: str) -> int:

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from tests.kit.waiting import until
-from tools.checks import report
+from tools.checks import format_failures, report
 from tools.schedule import Check, Result, run_checks
 
 # Records its start, waits until `companions` other checks have started, records its end.
@@ -39,6 +39,11 @@ def fail_with(status: int, folder: Path) -> Check:
 
 async def run(*checks: Check, cores: int = 2) -> list[Result]:
     return await run_checks(checks, cores=cores, environment=dict(os.environ))
+
+
+async def test_only_the_output_of_a_failed_check_is_repeated(tmp_path: Path) -> None:
+    results = await run(fail_with(1, tmp_path), make_check(tmp_path, "passing"))
+    assert format_failures(results) == "\n=== failing failed\nwhy"
 
 
 async def test_two_cores_run_two_checks_at_a_time(tmp_path: Path) -> None:

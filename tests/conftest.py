@@ -62,6 +62,15 @@ def own_log() -> Iterator[None]:
 
 
 @pytest.fixture(autouse=True)
+def own_config_folder(
+    request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    """Keep the records of pulls and dry runs from other tests, whose projects on a restored chain look the same."""
+    if "market" in request.fixturenames:
+        monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path_factory.mktemp("config")))
+
+
+@pytest.fixture(autouse=True)
 def no_sockets(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Fail any attempt to connect a socket in the unit, property and golden tiers."""
     if find_tier(request.node) in SOCKETLESS_TIERS:

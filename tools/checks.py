@@ -137,6 +137,7 @@ def build_nightly_checks() -> list[Check]:
         _simulate("competitions", 0, "--competitions", "--faults", str(COMPETITION_FAULTS)),
         _simulate("free-entry", 0, "--free-entry", str(FREE_ENTRY_HISTORIES)),
         _simulate("people", 0, "--people", "200"),
+        _simulate("contributors", 0, "--contributors", "50"),
         _simulate("terms", 0, "--terms", "100"),
         _python("prices", "-m", "benchmarks.models.search", "20000", "--max-ratio", "10"),  # 2 needs a quiet machine
         _python("ceilings", "-m", "benchmarks.models.ceilings"),

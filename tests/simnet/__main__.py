@@ -4,7 +4,7 @@ Each seed gives one scenario ("history") of up to 200 faults. Consecutive seeds 
 seed always reproduces the same scenario, record by record. A failing scenario is shrunk to a short failing prefix, and
 the report ends with the command that reproduces it. With `--competitions`, each scenario is a competition with a
 hostile owner, hostile entrants and long outages. `--free-entry N` instead runs N competitions with real relayers.
-`--people N` runs N histories of entrants who use the real client.
+`--people N` runs N histories of entrants who use the real client, and `--contributors N` of contributors.
 """
 
 import argparse
@@ -23,6 +23,7 @@ import structlog
 from tests.kit.free_entry.chain import open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import generate_scenario
+from tests.kit.people.contributors import Contributors
 from tests.kit.people.history import run_people
 from tests.kit.people.term import Term
 from tests.kit.simnet.stage import open_in_real_time
@@ -39,6 +40,7 @@ def main() -> int:
     parser.add_argument("--free-entry", type=int, metavar="N", help="run N histories of free entry instead")
     parser.add_argument("--people", type=int, metavar="N", help="run N histories of entrants' commands instead")
     parser.add_argument("--terms", type=int, metavar="N", help="run N terms of a teacher and her students instead")
+    parser.add_argument("--contributors", type=int, metavar="N", help="run N histories of contributors instead")
     parser.add_argument("--log", default="CRITICAL", help="lowest level of the services' logs that is shown")
     arguments = parser.parse_args()
     level = logging.getLevelNamesMapping()[arguments.log.upper()]
@@ -51,6 +53,8 @@ def main() -> int:
         return simulate_people(range(arguments.seed, arguments.seed + arguments.people))
     if arguments.terms is not None:
         return simulate_people(range(arguments.seed, arguments.seed + arguments.terms), Term)
+    if arguments.contributors is not None:
+        return simulate_people(range(arguments.seed, arguments.seed + arguments.contributors), Contributors)
     failed = 0
     with TemporaryDirectory() as directory, open_in_real_time(Path(directory)) as stage:
         run = partial(run_history, stage)
@@ -81,8 +85,8 @@ def simulate_free_entry(seeds: range) -> int:
     return 1 if failed else 0
 
 
-def simulate_people(seeds: range, build_history: type[Term] | None = None) -> int:
-    """Run one history of entrants' commands for each seed, and return the exit status."""
+def simulate_people(seeds: range, build_history: type[Term | Contributors] | None = None) -> int:
+    """Run one history of people's commands for each seed, and return the exit status."""
     failed = []
     with TemporaryDirectory() as directory, open_network(Path(directory)) as network:
         for seed in seeds:

@@ -8,6 +8,7 @@ import pytest
 from tests.kit.free_entry.chain import Network, open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import HOUR, Kind, Scenario, Submission, generate_scenario
+from tests.kit.people.contributors import Contributors
 from tests.kit.people.history import run_people
 from tests.kit.people.term import Term
 
@@ -57,3 +58,14 @@ def test_each_grade_is_that_students_or_says_why_not(network: Network, seed: int
 
 def test_term_under_the_rules_of_release_0_6_0_loses_a_grade(network: Network) -> None:
     assert "should have" in run_people(network, 7, partial(Term, host_grades=False)).breach
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_contributor_who_improves_on_the_pulled_champion_loses_at_most_one_fee(network: Network, seed: int) -> None:
+    result = run_people(network, seed, Contributors)
+    assert not result.breach, str(result)
+
+
+@pytest.mark.parametrize(("options", "breach"), [({"force": True}, "has lost"), ({"has_key": False}, "a second bond")])
+def test_contributor_without_either_protection_loses_more(network: Network, options: dict, breach: str) -> None:
+    assert breach in run_people(network, 1, partial(Contributors, **options)).breach.splitlines()[-1]

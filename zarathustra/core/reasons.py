@@ -322,7 +322,7 @@ class Reason(Enum):
     NEW_CHAMPION = _chain(
         "new_champion",
         "the champion has changed",
-        "Operators compare a model with the current champion, not with the one that it was trained against.",
+        "Operators compare an entry with the current champion, not with the one that it was trained against.",
     )
     NO_REWARD = _chain(
         "no_reward",

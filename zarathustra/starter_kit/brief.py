@@ -334,7 +334,7 @@ def write_brief(brief: Brief) -> bytes:
         train="" if brief.predictions else f"\npython project-{brief.project_id}/{SCRIPT}",
         token=f" --token {brief.token_address}" if brief.token_address else "",
         to=" --to YOUR_WALLET" if brief.is_free else "",
-        system="" if brief.is_competition else ", and Linux for a dry run",
+        system="" if brief.is_competition else ", and Linux to sandbox an owner's code",
         **_write_install("" if brief.predictions else extra, brief),
         packages=f" {brief.guide.package}" if brief.guide else "",
         after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",

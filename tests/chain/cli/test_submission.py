@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
+from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
@@ -18,6 +19,7 @@ from tests.kit.forked_cli import Command
 from tests.kit.waiting import until, within
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Cid, ProjectId, Wei
+from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, save_or_reuse_ticket
@@ -102,9 +104,10 @@ async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, si
     assert shell.tickets == [ticket]  # kept until the submission is final
 
 
-async def test_second_submit_of_the_same_file_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
+async def test_second_model_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
     assert (await shell.run("submit", "1", "model.safetensors")).status == 0
     assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # deleted once operators have the model
+    (shell.folder / "model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=8))
     process = await shell.start("submit", "1", "model.safetensors")
     advice = " ".join((await within(process.stdout.readuntil(b"sign-reveal 1 2 FILE"))).decode().split())
     assert re.search(r"around 20\S+ \S+ UTC you may stop .* before 20\S+ \S+ UTC.* whole bond of 0.2 ETH", advice)

@@ -81,12 +81,14 @@ class ChampionCheck:
             self.notify(
                 build_warning("This model is already the champion, so it cannot win, and can cost you the fee.")
             )
+        elif is_baseline:
+            return
         elif seen - {record.champion} or _was_overtaken(attempts, champion):
             news = f"submission {champion} has become the champion since you started"
             self.notify(Notice("new champion", news, {"new_champion": champion}))
             if not self.force:
                 await self._require_safe(project_id, record, model, cid)
-        elif not seen and not is_baseline and await self._has_goal(project_id):
+        elif not seen and await self._has_goal(project_id):
             why = "This machine has not seen the champion, and a clearly worse model loses its bond."
             self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
 
@@ -118,7 +120,7 @@ class ChampionCheck:
 
 def _was_overtaken(attempts: Attempts, champion: SubmissionIndex) -> bool:
     """Return whether the model's earlier attempts point to a new champion. Every machine can see them."""
-    return champion != BASELINE_INDEX and any(
+    return any(
         index < champion or stored.outcome in (Outcome.WORSE, Outcome.UNREVEALED)
         for index, stored in attempts.finished.items()
     )

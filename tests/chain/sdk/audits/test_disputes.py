@@ -15,6 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, SubmissionIndex
 from zarathustra.sdk.accounts.credits import fetch_credit, withdraw_credit
 from zarathustra.sdk.audits.disputes import dispute, fetch_disputable
+from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -41,6 +42,8 @@ async def test_promoting_verdict_can_be_disputed_only_once_and_before_the_deadli
     withheld = await client.reader.market.fetch_withheld(project_id, false)
     assert (withheld.status, withheld.disputer) == (RewardStatus.DISPUTED, client.address)
 
+    assert "unless the open dispute succeeds" in str((await fetch_progress(client.reader, project_id, false)).reward)
+
     worse, late = await enter("bafkworse", WORSE), await enter("bafklate", IMPROVED)
     await mine(market.rpc, DISPUTE_BLOCKS)
     for index in (false, worse, late):
@@ -49,6 +52,8 @@ async def test_promoting_verdict_can_be_disputed_only_once_and_before_the_deadli
         assert caught.value.reason is Reason.NOT_DISPUTABLE
 
     await market.center.resolve(task_id, is_overturned=True)
+    rewards = [(await fetch_progress(client.reader, project_id, index)).reward for index in (false, worse, late)]
+    assert [reward and reward.status for reward in rewards] == ["returned", None, "due"]
     reward = await client.reader.market.fetch_stake_credit(client.address)
     assert reward > 0
     assert await fetch_credit(client.reader, client.address, COIN) == bond + reward

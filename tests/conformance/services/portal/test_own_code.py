@@ -1,12 +1,14 @@
 """HTTP tests for the pages of a continuous project with its owner's own code and metric."""
 
 import json
+from dataclasses import replace
 
 from tests.kit.portal.market import MarketChain, enter, publish
 from tests.kit.portal.site import open_site
 from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
+from zarathustra.formats.versions import GOAL_DECLARATION
 from zarathustra.store.memory import MemoryStore
 
 ETH = 10**18
@@ -17,9 +19,9 @@ ZARATHUSTRA_SCORE = {"name": "energy", "best": -1.5, "scale": 0.1}
 """
 
 
-async def add_metadata(store, title, source):
+async def add_metadata(store, title, source, **more):
     links = {"model.py": f"ipfs://{await store.add(source.encode())}"}
-    return await store.add(json.dumps({"format": "metadata/1", "title": title, "links": links}).encode())
+    return await store.add(json.dumps({"format": "metadata/1", "title": title, "links": links, **more}).encode())
 
 
 async def test_pages_show_the_owners_metric_the_real_reward_and_the_published_source(tmp_path):
@@ -39,3 +41,26 @@ async def test_pages_show_the_owners_metric_the_real_reward_and_the_published_so
             assert "0.029 ETH" in page, path
             assert "up to 2 ETH" not in page, path
         assert (await site.ask("/projects/1/files/model.py"))[2].startswith(b"class Net")
+
+
+async def test_stopped_project_asks_for_a_top_up_and_links_only_its_owners_successor(tmp_path):
+    chain, store = MarketChain(), MemoryStore()
+    source = f"{GOAL_DECLARATION}\ndef evaluate(model, rng): ...\n"
+    terms = {"max_reward": ETH, "pool": ETH, "evaluator_cid": await store.add(source.encode())}
+    chain.mine(*publish(1, metadata_cid=await add_metadata(store, "First", "\f# coding: raw_unicode_escape"), **terms))
+    chain.mine(*enter(1, 1, Outcome.IMPROVED, -29_000))
+    chain.mine(*publish(2, metadata_cid=await add_metadata(store, "Second", "", predecessor=1), **terms))
+    foreign = publish(3, metadata_cid=await add_metadata(store, "Foreign", "", predecessor=1), **terms)
+    chain.mine(
+        *([replace(fact, owner=b"\7" * 20) if hasattr(fact, "owner") else fact for fact in facts] for facts in foreign)
+    )
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/3", "Foreign")
+        await site.wait_for("/projects/2", 'continues <a href="/projects/1"')
+        for text in ("out of funds", "goal reached", "the pool cannot pay", "instead of UTF-8", 'href="/projects/2"'):
+            await site.wait_for("/projects/1", text)
+        assert b"Foreign" not in (await site.ask("/projects/1"))[2]
+        assert b'href="/projects/1"' not in (await site.ask("/projects/3"))[2]
+        manage = (await site.ask("/projects/1/manage"))[2].decode()
+        assert ("A top-up continues it" in manage, "--after 1" in manage) == (True, True)
+        assert "Nothing more can be won" not in manage

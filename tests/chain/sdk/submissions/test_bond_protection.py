@@ -1,0 +1,184 @@
+"""Tests that a new champion and a lost machine cost no bond. Dry runs use the real sandbox."""
+
+import shutil
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import pytest
+
+from tests.kit.chain.accounts import open_account, publish
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket, Verdict
+from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, open_with_key
+from tests.kit.waiting import within
+from zarathustra import generate_data
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Outcome
+from zarathustra.sdk.evaluation import dry_runs
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, save_or_reuse_ticket
+from zarathustra.sdk.submissions.flow import commit_model, enter, resume_submission
+from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.training.starter_kit import pull_project
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+FAIR, GOOD, BEST = map(build_model, (0.7, 0.5, 0.1))
+
+
+@dataclass
+class Notebook:
+    """A contributor who has pulled project 1."""
+
+    market: TestMarket
+    client: Client
+    folder: Path
+    machine: Path
+    notices: list[Notice] = field(default_factory=list)
+
+    @property
+    def tickets(self):
+        return TicketFolder(self.machine / "tickets")
+
+    @property
+    def output(self):
+        return " ".join(notice.text for notice in self.notices)
+
+    def lose_machine(self):
+        shutil.rmtree(self.machine)
+
+    async def pull(self):
+        return await pull_project(self.client.reader, 1, self.folder)
+
+    async def submit(self, model, **options):
+        entered = await within(enter(self.client, self.tickets, 1, model, notify=self.notices.append, **options))
+        entered.end(self.tickets, is_final=False)
+        return entered
+
+    async def count_bonds(self):
+        return len(await self.market.reader.fetch_indexes_of(1, self.client.address))
+
+    async def add_rival(self, *, wins=True):
+        rival = open_account(self.market, ACCOUNTS[OWNER])
+        ticket = await create_ticket(rival, 1, await rival.writer.add(GOOD))
+        await reveal(rival, ticket, await commit(rival, ticket))
+        if wins:
+            await self.market.certify(IMPROVED)
+
+
+@pytest.fixture
+async def notebook(market, tmp_path, monkeypatch, request):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "machine"))
+    monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
+    await publish(market, LINE_TERMS, artefacts=build_artefacts(getattr(request, "param", GOAL)))
+    opened = Notebook(market, open_with_key(market, ACCOUNTS[CONTRIBUTOR]), tmp_path / "pulled", tmp_path / "machine")
+    await opened.pull()
+    return opened
+
+
+async def never_score(*_):
+    raise AssertionError("the owner's code must not run")
+
+
+@pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)
+async def test_after_training_only_a_model_that_would_lose_its_bond_is_stopped(notebook):
+    generate_data(notebook.folder, 8)
+    await notebook.add_rival()
+    await notebook.pull()
+    with pytest.raises(Invalid, match="WORSE in a dry run"):
+        await notebook.submit(FAIR)
+    assert await notebook.count_bonds() == 0
+    await notebook.submit(BEST)
+    assert "beats it too" in notebook.output
+
+
+async def test_without_consent_a_project_with_a_goal_needs_a_dry_run_or_force(notebook):
+    await notebook.add_rival()
+    with pytest.raises(Invalid, match=r"dry-run 1 .*--force"):
+        await notebook.submit(BEST, score=never_score)
+    await notebook.submit(FAIR, score=never_score, force=True)
+    await notebook.market.certify(Verdict())
+    await dry_runs.try_model(notebook.client.reader, 1, BEST)
+    await notebook.submit(BEST, score=never_score)
+    assert await notebook.count_bonds() == 2
+
+
+@pytest.mark.parametrize("notebook", [None], indirect=True)
+async def test_without_consent_an_older_project_only_warns(notebook):
+    await notebook.add_rival()
+    await notebook.submit(FAIR, score=never_score)
+    assert "dry-run 1" in notebook.output
+
+
+async def test_unpaid_ticket_is_checked_again_when_it_is_resumed(notebook):
+    saved = await save_or_reuse_ticket(notebook.client, notebook.tickets, 1, compute_cid(FAIR), FAIR)
+    await notebook.add_rival()
+    with pytest.raises(Invalid, match="new champion"):
+        await resume_submission(notebook.client, notebook.tickets, *saved)
+    assert (await notebook.count_bonds(), saved[0].exists()) == (0, False)
+
+
+async def test_hopeless_model_that_is_overtaken_in_the_queue_stays_private(notebook):
+    generate_data(notebook.folder, 8)
+    await notebook.add_rival(wins=False)
+    await commit_model(notebook.client, notebook.tickets, 1, FAIR)
+    await notebook.market.certify(IMPROVED)
+    await notebook.submit(FAIR)
+    assert (await notebook.market.reader.fetch_submission(1, 2)).outcome is Outcome.UNREVEALED
+    with pytest.raises(Retry):
+        await notebook.market.artefacts.fetch(compute_cid(FAIR), max_bytes=1_000)
+
+
+async def test_copy_of_the_champion_gets_a_warning(notebook):
+    await notebook.submit(build_artefacts().parameters)
+    assert "already the champion" in notebook.output
+
+
+async def test_key_and_model_restore_a_submission_until_it_is_final(notebook):
+    await notebook.add_rival(wins=False)
+    index = await commit_model(notebook.client, notebook.tickets, 1, BEST)
+    await notebook.market.certify(Verdict())
+    for _stage in ("committed", "revealed"):
+        notebook.lose_machine()
+        first = await notebook.submit(BEST)
+        assert (first.index, await notebook.count_bonds()) == (index, 1)
+    await notebook.market.certify(Verdict())
+    second = await notebook.submit(BEST)
+    assert (second.index, second.ticket.salt != first.ticket.salt) == (index + 1, True)
+
+
+async def test_commit_from_long_ago_is_restored(market, tmp_path):
+    await publish(market, replace(LINE_TERMS, reveal_blocks=200), artefacts=build_artefacts())
+    client = open_with_key(market, ACCOUNTS[CONTRIBUTOR])
+    await commit_model(client, TicketFolder(tmp_path / "first"), 1, BEST)
+    await open_account(market, ACCOUNTS[OWNER]).market.commit(1, b"\1" * 32, value=LINE_TERMS.bond)
+    await market.rpc.call("anvil_mine", hex(140))
+    for machine in ("second", "third"):
+        assert (await within(enter(client, TicketFolder(tmp_path / machine), 1, BEST))).index == 1
+
+
+async def test_ticket_with_a_random_salt_still_works_and_is_not_paid_again(notebook):
+    await commit_model(replace(notebook.client, derive_salt=None), notebook.tickets, 1, BEST)
+    assert (await notebook.submit(BEST)).index == 1
+    notebook.lose_machine()
+    with pytest.raises(Invalid, match="submission watch 1 1"):
+        await notebook.submit(BEST)
+
+
+@pytest.mark.parametrize("is_old_folder", [False, True])
+async def test_pulling_again_updates_the_champion_and_loses_no_file(notebook, is_old_folder):
+    edited = {"train.py": b"mine", "notes.txt": b"mine", "champion.safetensors": FAIR}
+    for name, content in edited.items():
+        (notebook.folder / name).write_bytes(content)
+    if is_old_folder:
+        (notebook.folder / ".pulled.json").unlink()
+    notebook.lose_machine()
+    await notebook.add_rival()
+    await notebook.pull()
+    assert [(notebook.folder / name).read_bytes() for name in edited] == [b"mine", b"mine", GOOD]
+    assert [path.read_bytes() for path in notebook.folder.glob("champion-*")] == [FAIR]
+    with pytest.raises(Invalid, match="new champion"):
+        await notebook.submit(FAIR)
+    with pytest.raises(Invalid, match="another project"):
+        await pull_project(notebook.client.reader, await publish(notebook.market), notebook.folder)

@@ -1,0 +1,54 @@
+"""A continuous project without noise. Its model is y = w·x, and its loss is |1 − w|, from 1 at the baseline."""
+
+import os
+from dataclasses import replace
+from functools import cache, partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from unittest.mock import patch
+
+import numpy as np
+import torch
+from safetensors.numpy import load, save
+
+from tests.kit.chain.accounts import TERMS, open_account
+from tests.kit.chain.market import ETHER, TestMarket
+from zarathustra import create_continuous
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.signing.account_secret import derive_salt
+from zarathustra.signing.keys import EcdsaSecretKey
+
+MODEL = "from torch import nn\n\n\ndef build():\n    return nn.Linear(1, 1, bias=False)\n"
+EVALUATOR = "def generate(rng, n):\n    x = rng.choice([-1.0, 1.0], (n, 1))\n    return x, x\n"
+GOAL = 0.01
+LINE_TERMS = replace(TERMS, max_reward=ETHER // 4, budget=2 * ETHER)
+
+
+def build_artefacts(goal: float | None = GOAL) -> Artefacts:
+    return _create(goal)
+
+
+@cache
+def _create(goal: float | None) -> Artefacts:
+    module = torch.nn.Linear(1, 1, bias=False)
+    torch.nn.init.zeros_(module.weight)
+    with TemporaryDirectory() as folder, patch.dict(os.environ, XDG_CONFIG_HOME=folder):
+        Path(folder, "evaluator.py").write_text(EVALUATOR)
+        create_continuous(Path(folder, "line"), module, None, Path(folder, "evaluator.py"), metric="mae", goal=goal)
+        return load_artefacts(Path(folder, "line"))
+
+
+def build_model(loss: float) -> bytes:
+    return save({"weight": np.array([[1 - loss]], np.float32)})
+
+
+def compute_loss(model: bytes) -> float:
+    return abs(1 - load(model)["weight"].item())
+
+
+def open_with_key(market: TestMarket, key: EcdsaSecretKey, rpc: Rpc | None = None) -> Client:
+    """Open a client that has its key. One from `open_account` acts like an external wallet."""
+    return replace(open_account(market, key, rpc=rpc), derive_salt=partial(derive_salt, key))

@@ -26,8 +26,9 @@ if TYPE_CHECKING:
     from zarathustra.files.arrays import encode_data_set
     from zarathustra.files.weights import encode_model
     from zarathustra.formats.measures import Measure
-    from zarathustra.legacy.torch_converter.convert import from_adapted, from_torch, to_torch
+    from zarathustra.legacy.torch_converter.convert import from_adapted, from_torch
     from zarathustra.relaying.history import ListedEntry
+    from zarathustra.scoring.equivalent import to_torch
     from zarathustra.scoring.model import build_module, save_parameters
     from zarathustra.sdk.accounts.rewards import Reward
     from zarathustra.sdk.api.account import Zarathustra, connect, join
@@ -147,7 +148,7 @@ _MODULES: Final = {
     "load_module": "zarathustra.sdk.training.module_folder",
     "load_predictor": "zarathustra.sdk.inference.loading",
     "save_parameters": "zarathustra.scoring.model",
-    "to_torch": "zarathustra.legacy.torch_converter.convert",
+    "to_torch": "zarathustra.scoring.equivalent",
 }
 
 keep_old_names()

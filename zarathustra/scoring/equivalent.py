@@ -13,13 +13,26 @@ from torch.nn import functional
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import Architecture, Node, compute_last_uses
+from zarathustra.formats.architecture import Architecture, Node, compute_last_uses, parse_architecture
 from zarathustra.formats.module_state import ATTRIBUTE, COUNTER, PARAMETER, StateTensor
 from zarathustra.formats.parameters import Tensors, holds_positions, iter_fixed_state, parse_base, parse_trained
-from zarathustra.scoring.model import BUILDERS, GraphModule
+from zarathustra.scoring.model import BUILDERS, GraphModule, build_module, load_tensors
 
 Arguments = Mapping[str, Any]
 Function = Callable[..., Tensor]
+
+
+def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> GraphModule:
+    """Build a torch module from an architecture file and its weights, for inference or further training.
+
+    `base` is the file of frozen weights, if the architecture has one. For a project from `create_continuous`, the
+    module has the state dict of the owner's class, but runs none of its code. Raises Invalid if a file is invalid.
+    """
+    if (parsed := parse_architecture(architecture)).weights:
+        return EquivalentModule(parsed, parameters, base).eval()
+    module = build_module(architecture, base)
+    load_tensors(module, parse_trained(module.architecture, parameters))
+    return module.eval()
 
 
 class EquivalentModule(GraphModule):

@@ -71,6 +71,9 @@ class Metric:
     top_k: int = 0  # the order of this many of the largest logits counts
     needs_nonnegative_target: bool = False
     needs_nonzero_target: bool = False
+    # Source code for the `evaluate` that `create_continuous` writes, or "" if that does not offer the metric. `outputs`
+    # and `target` have a row per prediction, and a classifier's outputs are logits.
+    expression: str = ""
 
     @property
     def is_regression(self) -> bool:
@@ -132,6 +135,7 @@ _TABLE: Final = (
         loss=losses.compute_squared_errors,
         loss_power=2,
         divides_by_variance=True,
+        expression="1 - np.mean((outputs - target) ** 2) / target.var(axis=0).mean()",
     ),
     Metric(
         name="mse",
@@ -142,6 +146,7 @@ _TABLE: Final = (
         objective=Objective.SQUARED_ERROR,
         loss=losses.compute_squared_errors,
         loss_power=2,
+        expression="(outputs - target) ** 2",
     ),
     Metric(
         name="mae",
@@ -152,6 +157,7 @@ _TABLE: Final = (
         objective=Objective.ABSOLUTE_ERROR,
         loss=losses.compute_absolute_errors,
         loss_power=1,
+        expression="abs(outputs - target)",
     ),
     Metric(
         name="accuracy",
@@ -163,6 +169,7 @@ _TABLE: Final = (
         is_higher_better=True,
         loss=losses.compute_zero_one_losses,
         uses_top_class=True,
+        expression='1 - EXACT_LOSSES["accuracy"](outputs, target)',
     ),
     Metric(
         name="f1",
@@ -174,6 +181,7 @@ _TABLE: Final = (
         is_higher_better=True,
         statistic=statistics.compute_macro_f1,
         uses_top_class=True,
+        expression='WHOLE_ROUND["f1"](outputs, target)',
     ),
     Metric(
         name="auroc",
@@ -185,6 +193,7 @@ _TABLE: Final = (
         is_higher_better=True,
         statistic=statistics.compute_auroc,
         is_binary=True,
+        expression='WHOLE_ROUND["auroc"](outputs, target)',
     ),
     Metric(
         name="cross_entropy",
@@ -194,6 +203,7 @@ _TABLE: Final = (
         task=Task.CLASSIFICATION,
         objective=Objective.LOG_LOSS,
         loss=losses.compute_cross_entropies,
+        expression='EXACT_LOSSES["cross_entropy"](outputs, target)',
     ),
     Metric(
         name="next_token",
@@ -214,6 +224,7 @@ _TABLE: Final = (
         loss=losses.compute_squared_errors,
         loss_power=2,
         takes_root=True,
+        expression="np.sqrt(np.mean((outputs - target) ** 2))",
     ),
     Metric(
         name="rmsle",

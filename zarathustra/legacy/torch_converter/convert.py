@@ -28,7 +28,7 @@ from zarathustra.legacy.torch_converter.libraries import simplify
 from zarathustra.legacy.torch_converter.naming import choose_ids
 from zarathustra.legacy.torch_converter.recorder import Recorder
 from zarathustra.legacy.torch_converter.verification import SAMPLES, verify
-from zarathustra.scoring.equivalent import EquivalentModule
+from zarathustra.scoring.equivalent import to_torch as to_torch  # noqa: PLC0414  (released under this path)
 from zarathustra.scoring.model import GraphModule, build_module, load_tensors, save_base, save_parameters
 from zarathustra.store.unixfs import compute_cid
 
@@ -135,19 +135,6 @@ def _convert(
     load_tensors(converted, {ids[_get_node(name)] + name[name.index(".") :]: one for name, one in tensors.items()})
     changed = (name for name, values in tensors.items() if not np.array_equal(values, other_tensors[name]))
     return converted, architecture, frozenset(ids[_get_node(name)] for name in changed)
-
-
-def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> GraphModule:
-    """Build a torch module from an architecture file and its weights, for inference or further training.
-
-    `base` is the file of frozen weights, if the architecture has one. For a project from `create_continuous`, the
-    module has the state dict of the owner's class, but runs none of its code. Raises Invalid if a file is invalid.
-    """
-    if (parsed := parse_architecture(architecture)).weights:
-        return EquivalentModule(parsed, parameters, base).eval()
-    module = build_module(architecture, base)
-    load_tensors(module, parse_trained(module.architecture, parameters))
-    return module.eval()
 
 
 def _repeat_first_sample(example: Tensor) -> Tensor:

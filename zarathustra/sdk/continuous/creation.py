@@ -93,9 +93,6 @@ async def create_project(
     work = _estimate_work(spec.fixed_architecture, plan, round_seconds)
 
     source = (options.source or find_source(module, options.call)).encode()
-    if len(source) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
-        source = b""
-        warnings.append("The module's source is left out, because it is longer than 64 KiB.")
     files = {
         ARCHITECTURE: converted.architecture,
         BASE: converted.base,
@@ -108,10 +105,7 @@ async def create_project(
         METADATA: about,
         TERMS: write_terms(offer, spec.measure, scores, rounds=plan.effort.rounds, work=work),
     }
-    write_folder(folder, {name: content for name, content in files.items() if content})
-    Consent.OWN.record(prepared.source)
-    for name in (metadata.MODEL_SOURCE, PYTHON_EVALUATOR):
-        warnings += check_secrets(name, files[name])
+    warnings += _save_files(folder, files)
     if not is_sandboxed:
         warnings.append(NOT_SANDBOXED)
 
@@ -123,6 +117,19 @@ async def create_project(
         notes = {"follows": f"project {options.after}, whose champion is the baseline"} | notes
     warnings += check_noise(spec.measure, prepared.trial, scores, terms) + _check_network(folder, spec, network)
     return ContinuousDraft(float(prepared.trial.means.mean()), spec.measure.to_value(baseline), notes, warnings)
+
+
+def _save_files(folder: Path, files: dict[str, bytes]) -> list[str]:
+    """Write the files that are not empty, and return warnings about the source code among them."""
+    warnings = []
+    if len(files[metadata.MODEL_SOURCE]) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
+        files = {**files, metadata.MODEL_SOURCE: b""}
+        warnings.append("The module's source is left out, because it is longer than 64 KiB.")
+    write_folder(folder, {name: content for name, content in files.items() if content})
+    Consent.OWN.record(files[PYTHON_EVALUATOR])
+    for name in (metadata.MODEL_SOURCE, PYTHON_EVALUATOR):
+        warnings += check_secrets(name, files[name])
+    return warnings
 
 
 def _write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions) -> bytes:

@@ -232,7 +232,7 @@ def _list_constants(call: Arguments) -> dict[str, object]:
 def _is_close(found: Array, expected: Array) -> bool:
     if np.shape(found) != expected.shape:
         return False
-    limit = TOLERANCE * np.abs(np.nan_to_num(1.0 * expected)).max()
+    limit = TOLERANCE * np.abs(np.nan_to_num(1.0 * expected, posinf=0, neginf=0)).max()
     return bool(np.isclose(found, expected, 0, limit, equal_nan=True).mean() > 0.99)  # a rare tie may fall either way
 
 

@@ -15,18 +15,8 @@ from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.starter_kit.code_training import TrainingLoss
 
-# Each metric as an expression of two arrays with a row per prediction. `outputs` are logits for a classification.
-EXPRESSIONS: Final = {
-    "mse": "(outputs - target) ** 2",
-    "mae": "abs(outputs - target)",
-    "rmse": "np.sqrt(np.mean((outputs - target) ** 2))",
-    "r2": "1 - np.mean((outputs - target) ** 2) / target.var(axis=0).mean()",
-    "accuracy": '1 - EXACT_LOSSES["accuracy"](outputs, target)',
-    "cross_entropy": 'EXACT_LOSSES["cross_entropy"](outputs, target)',
-    "f1": 'WHOLE_ROUND["f1"](outputs, target)',
-    "auroc": 'WHOLE_ROUND["auroc"](outputs, target)',
-}
-OPTIONS: Final = ", ".join(METRICS[name].option for name in EXPRESSIONS)
+OFFERED_METRICS: Final = tuple(metric for metric in METRICS.values() if metric.expression)
+OPTIONS: Final = ", ".join(metric.option for metric in OFFERED_METRICS)
 TO_LOGITS: Final = {
     TrainingLoss.BINARY_PROBABILITIES: "np.log(outputs.clip(1e-30)) - np.log((1 - outputs).clip(1e-30))",
     TrainingLoss.CLASS_PROBABILITIES: "np.log(outputs.clip(1e-30))",
@@ -48,8 +38,8 @@ def evaluate(model, rng{data}):
 
 def find_metric(name: str) -> Metric:
     """Return the metric with this name, in the spelling of `--metric` or of an evaluator file."""
-    metrics, wanted = [METRICS[one] for one in EXPRESSIONS], name.lower().replace("-", "_")
-    for metric in metrics:
+    wanted = name.lower().replace("-", "_")
+    for metric in OFFERED_METRICS:
         if wanted in (metric.name, metric.option.replace("-", "_")):
             return metric
     raise Invalid(Reason.BAD_SETTING, f"the metric must be one of {OPTIONS}. For {name}, define evaluate(model, rng)")
@@ -71,7 +61,7 @@ def add_evaluate(evaluator: OwnFile, model: TorchModel, data: Sequence[Array], m
             f"{metric.option} cannot compare {found} with a target of shape {data[-1].shape}: it needs {needs}. For "
             "anything else, define evaluate(model, rng)",
         )
-    expression = EXPRESSIONS[metric.name]
+    expression = metric.expression
     function = EVALUATE.format(
         label=metric.label,
         unpacking="inputs, target" if isinstance(generated[0], tuple) else "*inputs, target",

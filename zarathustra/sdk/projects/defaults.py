@@ -6,6 +6,7 @@ from typing import Final
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.formatting.amounts import WEI_PER_ETHER
 from zarathustra.core.types import Wei
+from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture  # noqa: TID251
 from zarathustra.formats.work import Effort, compute_work
 
@@ -13,7 +14,7 @@ MIN_ATTEMPT_BLOCKS: Final = 30
 MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
 # An attempt scores two models, twice in sequence. This rate allows for a busy core that runs at a tenth of the speed
 # that the cost estimates assume.
-WORK_PER_SECOND: Final = 4_000_000_000 // 4
+ATTEMPT_WORK_PER_SECOND: Final = WORK_PER_SECOND // (2 * 2 * 10)
 FEE: Final = Wei(WEI_PER_ETHER // 20)
 WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
 
@@ -27,7 +28,9 @@ def count_attempt_blocks(
 
 def count_blocks_for_work(work: int, block_seconds: float) -> int:
     """Return `attempt_blocks` for an evaluation in which one model takes this much work."""
-    return min(MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS)
+    return min(
+        MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / ATTEMPT_WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS
+    )
 
 
 def choose_fee(architecture: bytes, *, samples: int, rounds: int, is_competition: bool = False) -> Wei:

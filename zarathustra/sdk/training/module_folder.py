@@ -19,7 +19,7 @@ from zarathustra.files.user_files import read_file
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import SAMPLE
-from zarathustra.legacy.torch_converter.convert import to_torch
+from zarathustra.scoring.equivalent import to_torch
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.local import LocalEvaluator
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PYTHON_EVALUATOR

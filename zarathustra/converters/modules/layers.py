@@ -193,25 +193,34 @@ def convert_recurrence(
 ) -> list[Value] | None:
     """Convert a whole RNN, GRU or LSTM. Return its output, its last hidden states, and an LSTM's last cells."""
     has_bias, layers, _, _, is_bidirectional, is_batch_first = settings
-    count, directions = 4 if has_bias else 2, 1 + is_bidirectional
+    directions = 2 if is_bidirectional else 1
+    tensors_per_cell = 4 if has_bias else 2
+    has_projections = len(weights) != tensors_per_cell * layers * directions
     sequences = x if is_batch_first else _swap(x, 0, 1)
-    if not _are_stored(*weights) or len(weights) != count * layers * directions or sequences.shape[0] > MAX_SEQUENCES:
+    if has_projections or not _are_stored(*weights) or sequences.shape[0] > MAX_SEQUENCES:
         return None
-    states = x.with_ids(np.stack([one.ids for one in ([start] if isinstance(start, Operand) else start)]))
-    outputs, finals = [], []
-    for row in range(sequences.shape[0]):
-        y, ends = sequences[row].value, []
-        for layer in range(layers):
-            results = [
-                _run_direction(y, states[:, at, row], weights[at * count :][:count], is_reversed=at % directions == 1)
-                for at in range(layer * directions, (layer + 1) * directions)
-            ]
-            y = concatenate([hidden for hidden, _ in results])
-            ends += [end for _, end in results]
-        outputs.append(y)
-        finals.append(concatenate(ends, 1))
-    final = concatenate(finals, 2)
-    return [concatenate(outputs, int(not is_batch_first)), *(take(final, kind, 0) for kind in range(final.shape[0]))]
+    cells = [weights[first : first + tensors_per_cell] for first in range(0, len(weights), tensors_per_cell)]
+    # The axes of the states are the kind (hidden, or an LSTM's memory), the cell, the sequence and the feature.
+    states = x.with_ids(np.stack([state.ids for state in ([start] if isinstance(start, Operand) else start)]))
+    runs = [
+        _run_layers(sequences[row].value, states[:, :, row], cells, directions) for row in range(sequences.shape[0])
+    ]
+    output = concatenate([hidden for hidden, _ in runs], 0 if is_batch_first else 1)
+    final = concatenate([last for _, last in runs], 2)
+    return [output, *(take(final, kind, 0) for kind in range(final.shape[0]))]
+
+
+def _run_layers(x: Value, states: Operand, cells: Sequence[Sequence[Operand]], directions: int) -> tuple[Value, Value]:
+    """Run one sequence through a cell for each layer and direction. Return the output, and all last states."""
+    last_states = []
+    for first in range(0, len(cells), directions):
+        results = [
+            _run_direction(x, states[:, cell], cells[cell], is_reversed=cell > first)
+            for cell in range(first, first + directions)
+        ]
+        x = concatenate([hidden for hidden, _ in results])
+        last_states += [last for _, last in results]
+    return x, concatenate(last_states, 1)
 
 
 def _run_direction(x: Value, start: Operand, weights: Sequence[Operand], *, is_reversed: bool) -> tuple[Value, Value]:

@@ -38,10 +38,7 @@ REWRITES: Final = Table(
     cosh=lambda x: (x.exp() + (-x).exp()) / 2,
     asin=lambda x: 2 * (x / (1 + ((1 - x) * (1 + x)).sqrt())).atan(),
     acos=lambda x: 2 * ((1 - x) / (1 + x)).sqrt().atan(),
-    asinh=lambda x: torch.where(x < 0, -1, 1) * (torch.where(x < 0, -x, x) + x * x / (1 + (1 + x * x).sqrt())).log1p(),
     acosh=lambda x: (x + ((x - 1) * (x + 1)).sqrt()).log(),
-    atanh=lambda x: torch.where(x.abs() < 0.01, x + x**3 / 3, ((1 + x) / (1 - x)).log() / 2),
-    atan2=lambda y, x: (y / (x + (x == 0) * (y == 0))).atan() + (x < 0) * torch.where(y < 0, -pi, pi),
     hypot=lambda a, b: (a * a + b * b).sqrt(),
     log_sigmoid_forward=lambda x: -functional.softplus(-x),
     _prelu_kernel=lambda x, weight: x.relu() + weight * x.clamp(max=0),
@@ -93,6 +90,28 @@ def _combine_bits(name: str, a: Tensor, b: Tensor | bool) -> Any:
 
 
 REWRITES.update({f"bitwise_{name}": partial(_combine_bits, name) for name in ("and", "or", "xor")})
+
+
+@rewrites("atan2")
+def compute_angle(y: Tensor, x: Tensor) -> Tensor:
+    is_origin = (x == 0) * (y == 0)  # its angle is 0, and not that of 0 / 0
+    half_turn = torch.where(y < 0, -pi, pi)  # `atan` covers only the right half-plane
+    return (y / (x + is_origin)).atan() + (x < 0) * half_turn
+
+
+@rewrites("asinh")
+def compute_inverse_sinh(x: Tensor) -> Tensor:
+    """Return log(|x| + √(1 + x²)) with the sign of x, in a form that stays precise near 0."""
+    sign = torch.where(x < 0, -1, 1)
+    magnitude = torch.where(x < 0, -x, x)  # `abs` has no gradient at 0
+    root_minus_one = x * x / (1 + (1 + x * x).sqrt())
+    return sign * (magnitude + root_minus_one).log1p()
+
+
+@rewrites("atanh")
+def compute_inverse_tanh(x: Tensor) -> Tensor:
+    series = x + x**3 / 3  # near 0, the logarithm loses digits
+    return torch.where(x.abs() < 0.01, series, ((1 + x) / (1 - x)).log() / 2)
 
 
 @rewrites("pow")

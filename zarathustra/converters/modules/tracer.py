@@ -86,22 +86,37 @@ class Tracer(TorchDispatchMode):
             self._is_paused = False
 
     def _dispatch(self, func: Operator, args: Sequence[Any], kwargs: Options) -> Any:
+        """Run an operator, and record its results if they depend on an input or a weight."""
         name, given = _get_name(func), _list_tensors(args, kwargs)
         if name == "_conj":  # a lazy conjugate would share its ids with the original
             return self._dispatch(torch.ops.aten._conj_physical.default, args, kwargs)
-        if not any(map(self.elements.has_ids, given)) or torch.Tag.inplace_view in func.tags:
+        if name == "rand" and not given:  # LayerDrop draws a number even in evaluation mode, and then ignores it
+            return self._forbid_reading(func(*args, **kwargs), RefusalError(name, RANDOM))
+        has_only_constants = not any(map(self.elements.has_ids, given))
+        changes_only_strides = torch.Tag.inplace_view in func.tags
+        if has_only_constants or changes_only_strides:
             return _run(func, args, kwargs)
         if func._schema.is_mutable and (name.endswith("_") or "out" in kwargs):
             return self._write_in_place(name, args, dict(kwargs))
+
         result = _run(func, args, kwargs)
         outputs = _list_tensors(result)
-        if any(map(self.elements.has_ids, outputs)):  # a view
+        is_view = any(map(self.elements.has_ids, outputs))  # it shares an argument's storage, and so its ids
+        if is_view:
             require(func != torch.ops.aten.view.dtype, "the bits of a number cannot be reinterpreted")
-        elif any(map(self.elements.is_traced, given)) and not (name.endswith("_like") or name.startswith("new_")):
-            require(name not in READS_VALUES or is_checking(), BRANCHING)
-            if outputs:
-                self.record(name, outputs, self._convert(func, tree_map_only(Tensor, _densify, args), kwargs, outputs))
+            return result
+        reads_only_shapes = name.endswith("_like") or name.startswith("new_")
+        if reads_only_shapes or not any(map(self.elements.is_traced, given)):
+            return result
+        require(name not in READS_VALUES or is_checking(), BRANCHING)
+        if outputs:
+            dense_args = tree_map_only(Tensor, _densify, args)
+            self.record(name, outputs, self._convert(func, dense_args, kwargs, outputs))
         return result
+
+    def _forbid_reading(self, tensor: Tensor, error: Invalid) -> Tensor:
+        self.elements.set_ids(tensor, self.elements.add_source(error, tensor.numel()))
+        return tensor
 
     def _write_in_place(self, name: str, args: Sequence[Any], kwargs: dict[str, Any]) -> Tensor:
         target: Tensor = kwargs.pop("out", args[0])

@@ -39,6 +39,7 @@ class LibraryModel(nn.Module):
         self.head, self.critic, self.spare, self.helper = *(nn.Linear(2, 1) for _ in range(3)), SimpleNamespace()
 
     def forward(self, x):
+        torch.rand([])  # as LayerDrop does
         mask = x > -1.5
         if torch.compiler.is_compiling() or not mask.all():
             x = x * mask

@@ -35,6 +35,8 @@ def accumulate(m, y):
         (lambda _, y: F.dropout(y, 1e-9), "F.dropout.*random in evaluation mode"),
         (lambda _, y: y + 1e-9 * torch.randn_like(y), "random in evaluation mode"),
         (lambda _, y: y + 1e-9 * y.clone().exponential_(), "random in evaluation mode"),
+        (lambda _, y: y + 1e-9 * torch.rand([]), "random in evaluation mode"),
+        (lambda _, y: y if torch.rand([]) < 2 else -y, "random in evaluation mode"),
         (lambda _, y: y + 1e9 * random.random(), "called again"),
         (accumulate, "called again"),
         (lambda _, y: y - y.mean(), "rest of the batch"),

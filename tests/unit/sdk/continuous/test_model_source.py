@@ -1,8 +1,13 @@
-"""Tests which part of an owner's script is published as `model.py`."""
+"""Tests which part of an owner's script is published as `model.py`, and which checkpoints `--weights` reads."""
 
+import numpy as np
+import pytest
+import torch
+from safetensors.torch import save_model
 from torch import nn
 
-from zarathustra.sdk.continuous.model_source import find_source, read_own_file
+from zarathustra import Invalid
+from zarathustra.sdk.continuous.model_source import build_module, find_source, read_own_file
 
 SCRIPT = """
 from torch import nn
@@ -35,3 +40,34 @@ def test_source_builds_the_class_and_leaves_out_the_rest_of_the_script(tmp_path)
 
 def test_module_made_of_library_classes_is_listed():
     assert "#   (0): Linear(in_features=2" in find_source(nn.Sequential(nn.Linear(2, 1)))
+
+
+@pytest.fixture
+def tied(tmp_path):
+    (tmp_path / "script.py").write_text(
+        f"{SCRIPT}module[1].weight = module[0].weight\nmodule[1].bias.requires_grad = False"
+    )
+    return f"{tmp_path / 'script.py'}:module"
+
+
+def test_weights_may_be_any_checkpoint_that_submit_reads(tied, tmp_path):
+    trained, _ = build_module(tied, None)
+    state = trained.state_dict()
+    torch.save({"model": state, "epoch": 3}, tmp_path / "nested.pt")
+    torch.save(trained.state_dict(prefix="module._orig_mod."), tmp_path / "wrapped.pt")
+    save_model(trained, tmp_path / "model.safetensors")
+    np.savez(tmp_path / "arrays.npz", **{name: one.numpy() for name, one in state.items()})
+
+    for name in ("nested.pt", "wrapped.pt", "model.safetensors", "arrays.npz", "."):
+        torch.testing.assert_close(build_module(tied, tmp_path / name)[0].state_dict(), state)
+
+
+def test_tensors_that_a_checkpoint_lacks_are_named(tied, tmp_path):
+    state = build_module(tied, None)[0].state_dict()
+    for missing in ("0.bias", "1.bias"):
+        torch.save({name: one for name, one in state.items() if name != missing}, tmp_path / missing)
+
+    with pytest.raises(Invalid, match=r"lacks .*`0\.bias`"):
+        build_module(tied, tmp_path / "0.bias")
+    with pytest.warns(UserWarning, match=r"lacks `1\.bias`"):
+        build_module(tied, tmp_path / "1.bias")

@@ -73,6 +73,7 @@ NIGHTLY_TESTS = {
     "installed-client": ["chain/cli/test_installed_client.py"],
     "slow-simnet": ["simnet"],
     "slow-converters": ["unit/converters"],
+    "model-libraries": ["sandbox/sdk/continuous/test_libraries.py"],
     "portal-histories": ["property/services/portal"],
     "float32-bits": ["property/scoring/test_float32_bits.py"],
     "float32-arm": ["property/scoring/test_float32_arm.py"],
@@ -141,6 +142,7 @@ def build_nightly_checks() -> list[Check]:
         _simulate("terms", 0, "--terms", "100"),
         _python("prices", "-m", "benchmarks.models.search", "20000", "--max-ratio", "10"),  # 2 needs a quiet machine
         _python("ceilings", "-m", "benchmarks.models.ceilings"),
+        _python("largest-base", "-m", "benchmarks.models.largest_base"),
         _python("abi", "contracts/tools/export_abi.py", "--check"),
         _python("coverage", "-m", "tools.contracts.coverage"),
         *(_test_as_deployed(name, "--match-path", f"test/{files}") for name, files in CONTRACT_PARTS.items()),

@@ -156,6 +156,8 @@ def _parse_module_base(architecture: Architecture, raw: bytes) -> Tensors:
     is_variance = np.array([True, *(spec.name == "running_var" for spec in architecture.tensors.values())])
     for name, spec in specs.items():
         stored = resolve_view(views[name], floats, spec.shape) if name in views else tensors[name]
+        if spec.name != "weight":  # products pack a transposed view directly, but other ops would make a third copy
+            stored = np.ascontiguousarray(stored)
         if stored.dtype in DTYPES.values():
             tensors[name] = convert_floats(name, stored, spec, max_magnitude=np.inf)
         elif holds_positions(stored, spec) and not 0 <= stored.min() <= stored.max() <= ends[-1]:

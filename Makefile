@@ -17,7 +17,7 @@ prepare: ## install everything, locked by hash (a second run does nothing)
 packages: ## install only what the product needs, without torch and the Solidity tools
 	@$(PREPARE)
 
-demo: packages ## run a competition on real data, and f(x) = x² with lying operators
+demo: packages ## watch contributors improve a model for pay, beside a competition and lying operators
 	@$(RUN) -m devnet demo $(ARGS)
 
 devnet: packages ## keep a network running and print how to use it

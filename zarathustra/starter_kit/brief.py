@@ -135,6 +135,7 @@ and writes `{model}` next to itself. To write your own, use these calls in the f
 | `zarathustra.generate_data(".", 10_000)` | fresh training data from the sandbox, if the evaluator has `generate` |
 
 If the owner published them, `model.py` has that class, and `sample.safetensors` has some training data.
+If there is an `adapter_config.json`, you can also fine-tune with peft, and submit the folder of `save_pretrained`.
 **Importing `model.py` or `evaluator.py` runs the owner's code outside the sandbox.** Read them first."""
 
 ADMISSION: Final = """\

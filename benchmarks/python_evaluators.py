@@ -28,6 +28,7 @@ from tests.kit.paths import ROOT
 from zarathustra.core.types import Seed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.evaluation.durability import profile_round
 from zarathustra.sdk.publishing.folders import load_project
 
 RUNS: Final = 3
@@ -43,13 +44,14 @@ async def compare(source: Path, folder: Path, module: torch.nn.Module) -> str:
     evaluator = runpy.run_path(str(source / "evaluator.py"))
     ours, theirs = [], []
     async with Scorer() as scorer:
-        await scorer.score_slice(job, range(1))
+        if (profile := await profile_round(scorer.score, job)) is None:  # this also starts the processes
+            raise SystemExit(f"the evaluator of {source.name} fails")
         for _ in range(RUNS):
             theirs.append(measure_torch(evaluator, module, rounds, declared.samples))
             started = read_cpu_seconds()
             await scorer.score(job)
             ours.append(read_cpu_seconds() - started)
-    size = f"{rounds} × {declared.calls:,} × {declared.samples:,}"
+    size = f"{rounds} × {profile.calls:,} × {declared.samples:,}"
     return f"| `{source.name}` | {size} | {median(theirs):.2f} s | {median(ours):.2f} s |"
 
 
@@ -88,7 +90,8 @@ def iter_sources(scratch: Path) -> Iterator[Path]:
 
 def create_project(source: Path, folder: Path) -> Any:
     """Run an example's `create.py`, and return its module."""
-    sys.modules.pop("model", None)
+    for name in ("model", "evaluator"):
+        sys.modules.pop(name, None)
     with patch.multiple(sys, argv=["", str(folder)], path=[str(source), *sys.path]), redirect_stdout(io.StringIO()):
         return runpy.run_path(str(source / "create.py"), run_name="__main__")["module"].eval()
 

@@ -57,6 +57,7 @@ PARAMETERS: Final[Mapping[str, tuple[str, Mapping[str, object]]]] = {
     "prefix": ("Only CIDs that start like this. Send a few characters to keep your own secret.", {"type": "string"}),
     "tag": ("Only projects with this tag.", {"type": "string"}),
     "kind": ("Only projects of this kind, such as `regression`.", {"type": "string"}),
+    "type": ("Only projects of this type: `continuous`, `competition` or `class`.", {"type": "string"}),
     "token": ("Only projects that pay in this token; the zero address means ETH.", ADDRESS),
     "text": ("Only projects with this text in title, description or tags.", {"type": "string"}),
 }

@@ -197,6 +197,11 @@ def format_message_html(text: str) -> Markup:
     )
 
 
+def remove_non_xml(text: str) -> str:
+    """Remove the characters that XML forbids even if they are escaped. One of them would break a whole feed."""
+    return re.sub(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]", "", text)
+
+
 def format_step(text: str) -> str:
     """Reword a timeline step for a page: outcomes in lower case, and attempts counted from 1."""
     text = re.sub(r"(?<=attempt )\d+", lambda number: str(int(number[0]) + 1), text)

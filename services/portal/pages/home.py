@@ -1,4 +1,4 @@
-"""The home page with its filters, the search results, and the catalogue of winning models."""
+"""The home page with its filters, the search results, the catalogue of winning models, and the Atom feed."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -14,6 +14,7 @@ from yarl import URL
 from services.portal.api.endpoints import WISHES, Question
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries, search
+from services.portal.projection.reads.news import list_news
 from services.portal.projection.reads.offers import ProjectFilter, count_choices, list_others, read_open, sum_paid
 from services.portal.projection.tables import projects
 from services.portal.schemas import Project
@@ -46,6 +47,7 @@ def build_routes(server: PageServer) -> list[web.RouteDef]:
         web.get("/", on_home),
         web.get("/projects", show_all),
         web.get("/models", server.show("models.html", find_models, has_parts=True)),
+        web.get("/feed.atom", server.show("feed.xml", find_news, content_type="application/atom+xml")),
     ]
 
 
@@ -55,6 +57,10 @@ async def find_all(connection: AsyncConnection, asked: Question) -> dict[str, An
 
 async def find_models(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     return {"projects": await queries.list_projects(connection, asked.part, projects.c.has_winner)}
+
+
+async def find_news(connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
+    return {"news": await list_news(connection)}
 
 
 async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
@@ -134,7 +140,7 @@ def describe_choices(
 ) -> list[tuple[str, str, list[tuple[str, int, str]]]]:
     """Build the rows of filter links: label, parameter, and each value with its count and display name."""
     names = {project.token: format_token_name(project) for project in offers}
-    labels = {"tag": "Tags", "kind": "Kind", "token": "Paid in"}
+    labels = {"type": "Type", "tag": "Tags", "kind": "Task", "token": "Paid in"}
     return [
         (labels[name], name, [(value, count, names.get(value, value)) for value, count in found])
         for name, found in count_choices(offers, MAX_CHOICES).items()

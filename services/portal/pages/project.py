@@ -35,7 +35,7 @@ from zarathustra.formats.source_checks import check_encoding
 from zarathustra.runtime.denylist import DenylistFile
 
 PODIUM: Final = Part(limit=3)
-MAX_WINS: Final = 10
+MAX_WINS: Final = 25  # as many as have a dot in the plot
 SIZES: Final = {"wide": (760, 280), "narrow": (320, 250)}  # two plots, because labels must not shrink on a phone
 DOTS: Final = Part(limit=50)  # the latest submissions in the plot
 SMALLEST_WEIGHT_BYTES: Final = 2  # float16

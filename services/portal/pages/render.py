@@ -14,12 +14,14 @@ from services.portal.pages.goal import find_goal
 from services.portal.pages.markdown import find_host
 from services.portal.pages.metric import find_metric
 from services.portal.pages.schedule import find_next_date, list_dates
+from services.portal.projection.reads.offers import get_type
 from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Project
 from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.formats.measures import OWN_CODE
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.registry import find_guide
 from zarathustra.starter_kit.prize import OWN_ENTRY
@@ -61,6 +63,7 @@ class Renderer:
             prose=formatting.format_message_html,
             meaning=explain_submission,
             summary=summarize,
+            xml_text=formatting.remove_non_xml,
             data_source=formatting.format_test_data_label,
             test_data=formatting.describe_test_data,
             claim_state=formatting.describe_claim,
@@ -70,6 +73,8 @@ class Renderer:
             is_private=False,
             private_flag="",
             submission_name=formatting.format_submission_name,
+            type_of=get_type,
+            own_code=OWN_CODE,
             contest_of=get_contest_folder,
             entry_parts=lambda project: self._templates.get_template(f"entry_kinds/{project.entry.noun}.html").module,
             counting_of=formatting.describe_default_entries,

@@ -35,7 +35,15 @@ class PageServer:
         self._renderer = renderer
         self._find_url = find_url
 
-    def show(self, template: str, find: Find, *, has_parts: bool = False, options: Sequence[str] = ()) -> PageHandler:
+    def show(
+        self,
+        template: str,
+        find: Find,
+        *,
+        has_parts: bool = False,
+        options: Sequence[str] = (),
+        content_type: str = HTML,
+    ) -> PageHandler:
         """Build the HTTP handler of a page, which renders `template` with the values that `find` loads.
 
         `has_parts` enables the pagination parameters, and `options` lists any other allowed query parameters.
@@ -52,6 +60,6 @@ class PageServer:
             portal_url = self._find_url(request)  # part of the key: pages print it, and a portal can have several
             key = repr((portal_url, request.path, question.part, question.options))
             body = await self._bodies.get(key, partial(render_page, question, portal_url))
-            return respond(request, body, HTML)
+            return respond(request, body, content_type)
 
         return handle

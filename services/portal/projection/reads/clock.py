@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import pairwise
+from math import ceil
 from typing import Final
 
 from sqlalchemy import select, true
@@ -16,6 +17,7 @@ MAX_SECONDS: Final = 100 * 365 * 86_400  # an owner can choose a block so far aw
 RECENT_EVENTS: Final = 64
 MISSED_SLOTS: Final = 0.05  # as a share of a span
 MIN_SPAN_BLOCKS: Final = 32  # timestamps are whole seconds, so a shorter span is too imprecise
+MIN_SHORT_SPAN_BLOCKS: Final = 4  # enough for a block time that is rounded up to whole seconds
 
 _EVENTS: Final = select(facts).where(facts.c.block_number.is_not(None), facts.c.is_live)
 _FIRST: Final = _EVENTS.order_by(facts.c.sequence).limit(1).subquery()
@@ -55,6 +57,9 @@ async def read_clock(connection: AsyncConnection) -> ChainClock:
     times |= {first_block: first_ms, block: block_ms}
     spans = [(start, end) for start, end in pairwise(sorted(times)) if end - start >= MIN_SPAN_BLOCKS]
     intervals_ms = [(times[end] - times[start]) / (end - start) for start, end in ((first_block, block), *spans)]
+    # A young or busy chain may have no long span since its last outage.
+    starts = [start for start in times if block - start >= MIN_SHORT_SPAN_BLOCKS]
+    intervals_ms += [1_000 * ceil((block_ms - times[start]) / (block - start) / 1_000) for start in starts]
     seconds = min(ms for ms in intervals_ms if ms > 0) / 1_000
     is_whole = seconds % 1 < MISSED_SLOTS * seconds  # slots last whole seconds, but a short span may have missed one
     return ChainClock(block, to_time(block_ms), seconds // 1 if is_whole else seconds)

@@ -28,12 +28,14 @@ class ProjectFilter:
     kind: str = ""
     token: str = ""
     text: str = ""
+    type: str = ""
 
     def fits(self, project: Project) -> bool:
         """Return whether a project matches all fields of the filter."""
         return (
             (not self.tag or self.tag in list_tags(project))
             and self.kind in {"", find_kind(project)}
+            and self.type in {"", get_type(project)}
             and self.token.lower() in {"", project.token}
             and self.text.casefold() in join_searched_text(project.project_id, project.about)
         )
@@ -41,6 +43,13 @@ class ProjectFilter:
 
 def list_tags(project: Project) -> Sequence[str]:
     return project.about.tags if project.about else ()
+
+
+def get_type(project: Project) -> str:
+    """Return "continuous", "competition" or "class"."""
+    if project.is_class:
+        return "class"
+    return "competition" if project.competition else "continuous"
 
 
 def find_kind(project: Project) -> str | None:
@@ -88,9 +97,10 @@ async def sum_paid(connection: AsyncConnection) -> Sequence[Paid]:
 
 
 def count_choices(offers: Iterable[Project], limit: int) -> dict[str, list[tuple[str, int]]]:
-    """Count projects by tag, kind and token for the filter links, the most frequent values first."""
+    """Count projects by type, tag, kind and token for the filter links, the most frequent values first."""
     found = list(offers)
     counters = {
+        "type": Counter(map(get_type, found)),
         "tag": Counter(tag for project in found for tag in list_tags(project)),
         "kind": Counter(kind for project in found if (kind := find_kind(project))),
         "token": Counter(project.token for project in found),

@@ -11,6 +11,7 @@ from sqlalchemy import delete, update
 
 from services.portal.projection.tables import files
 from tests.kit.goals import ETH, REWARDS, score, write_evaluator
+from tests.kit.portal.browser import list_errors, list_violations, open_tab
 from tests.kit.portal.market import MarketChain, enter, publish
 from tests.kit.portal.site import open_site
 from zarathustra.core import events
@@ -37,7 +38,14 @@ async def build_market(**scale):
     terms = {**REWARDS, "pool": 2 * ETH, "rounds": 32, "worse_tolerance": 100_000}
     chain.mine(*with_losses(publish(1, evaluator_cid=await store.add(write_evaluator(**scale)), **terms), 0.8, 0.8))
     for index, loss in enumerate((0.4, 0.2, 0.1, 0.05), 1):
-        chain.mine(*with_losses(enter(1, index, Outcome.IMPROVED, 0, reward=ETH // 11), 2 * loss, loss, 600_000))
+        chain.mine(
+            *with_losses(
+                enter(1, index, Outcome.IMPROVED, 0, reward=ETH // 11, contributor=bytes([index]) * 20),
+                2 * loss,
+                loss,
+                600_000,
+            )
+        )
     chain.mine(*with_losses(enter(1, 5, Outcome.NOT_IMPROVED, 0), 0.05, 0.04))
     chain.mine(*with_losses(enter(1, 6, Outcome.WORSE, 0), 0.05, 0.12, -950_000))
     return chain, store
@@ -76,6 +84,25 @@ async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):
     drops = [float(after) - float(before) for before, after in pairwise(heights)]
     assert drops[0] > 10
     assert drops == pytest.approx([drops[0]] * 4, abs=0.2)
+
+
+async def test_phone_and_desktop_show_the_progress_and_who_set_each_record(tmp_path):
+    chain, store = await build_market()
+    async with open_site(tmp_path, chain, store=store) as site, open_tab(timezone_id="UTC") as tab:
+        await site.wait_for("/projects/1/submissions/6", "0.1200")
+        for path in ("/", "/projects/1"):
+            await tab.goto(site.url + path)
+            for width in (1280, 360):
+                await tab.set_viewport_size({"width": width, "height": 800})
+                await tab.screenshot(path=tmp_path / f"{width}{path.replace('/', '-')}.png", full_page=True)
+                assert await tab.evaluate("document.documentElement.scrollWidth") <= width
+                assert await tab.is_visible("meter")
+            assert await list_violations(tab) + await list_errors(tab) == []
+        assert await tab.locator("#money .scroll").evaluate("table => table.scrollWidth <= table.clientWidth")
+        rows = await tab.locator("#money tbody tr").all_inner_texts()
+
+    for row, index, loss in zip(rows, (4, 3, 2, 1), ("0.05000", "0.1000", "0.2000", "0.4000"), strict=True):
+        assert re.match(rf"0x0{index}0{index}\S+\s+12 Jan 1970, \S+ UTC\s+{loss}\s+0.09", row)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from zarathustra.store.unixfs import compute_cid
 
 DATA = save({"x": np.ones((1_000, 1), np.float32), "target": np.ones(1_000, np.float32)})
 METADATA = json.dumps({"format": "metadata/1", "title": "Stolen rows"}).encode()
-LISTS = ("/", "/projects", "/?text=rows", "/v1/projects")
+LISTS = ("/feed.atom", "/", "/projects", "/?text=rows", "/v1/projects")
 
 
 async def publish_project() -> tuple[MarketChain, MemoryStore]:

@@ -154,3 +154,11 @@ async def test_stake_in_an_erc20_token_is_not_shown_as_eth(tmp_path: Path) -> No
 def test_malformed_token_list_is_a_bad_setting(tokens: list[str], tmp_path: Path) -> None:
     settings = Settings(kafka_bootstrap_servers="", deployment_file=tmp_path, ipfs_api_url="", public_tokens=(*tokens,))
     assert "PUBLIC_TOKENS" in settings.list_contradictions()[0]
+
+
+async def test_competitions_are_one_type_of_project(site: Site) -> None:
+    await site.wait_for("/feed.atom", "New competition: Häuser; &lt;b&gt;")
+    for path in ("/", "/v1/offers"):
+        await site.wait_for(f"{path}?type=competition", "Häuser")
+        status, _, body = await site.ask(f"{path}?type=continuous")
+        assert (status, "Häuser" in body.decode()) == (200, False)

@@ -54,7 +54,7 @@ from zarathustra.core.events import ChainEvent
 from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.reorgs import Header
+from zarathustra.core.reorgs import Header, TimedRecord
 from zarathustra.core.types import (
     ZERO32,
     ZERO_ADDRESS,
@@ -551,6 +551,17 @@ async def test_outage_does_not_lengthen_the_block_time(tmp_path: Path) -> None:
         await take(database, chain.records)
         async with database.write() as connection:
             await connection.execute(state.update().values(block_number=1_000, block_ms=4 * 10**12))
+            assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK
+
+
+async def test_pause_after_the_deployment_does_not_lengthen_a_young_chains_block_time(tmp_path: Path) -> None:
+    chain = MarketChain()
+    chain.mine(*publish(1))
+    early = [TimedRecord(timed.record, timed.timestamp_s - 600) for timed in chain.records]
+    chain.mine(*publish(2), *publish(3), *publish(4))
+    async with open_database(f"sqlite:///{tmp_path}/a") as database:
+        await take(database, early + chain.records[len(early) :])
+        async with database.read() as connection:
             assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK
 
 

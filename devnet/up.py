@@ -52,7 +52,8 @@ As an owner, with the same network and password:
   zarathustra project init my-project
   zarathustra project publish my-project
 
-For a competition on a table of yours, follow docs/tutorial.md. Here is one to try:
+To publish a PyTorch model of yours, follow docs/tutorial.md.
+For a competition on a table, follow docs/guides/first-competition.md. Here is one to try:
 
   zarathustra project init diamonds --data {table} \\
     --target cut --holdout 0.3 --deadline 15min --prize "5000 USDC"

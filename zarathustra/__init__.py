@@ -1,10 +1,20 @@
 """Zarathustra: a marketplace that pays for provably better machine-learning models.
 
-    import zarathustra
+An owner publishes a trained torch module, the code that tests it, and the loss that earns the whole reward:
 
     account = zarathustra.Zarathustra.from_profile()
-    zarathustra.create_competition("diamonds", "diamonds.csv", target="price", deadline="30d")
-    project = account.publish("diamonds")
+    zarathustra.create_continuous("solver", trained, example, "evaluator.py", goal=1e-4, best=0, reward="1 ETH")
+    project = account.publish("solver")
+    project.wait_until_open()
+
+A contributor continues from the best model so far, and is paid if the result is better:
+
+    module = zarathustra.load_module(project.pull_to("entry"))
+    ...  # train it
+    project.submit(module.state_dict(), wait=True)
+
+`project.load_champion_into(trained)` gives the owner the best weights. `docs/tutorial.md` walks through these steps.
+For a fixed data set with a hidden test set, use `create_competition` instead.
 
 The names in `__all__` are the public API; `docs/reference/api.md` describes them. Everything else is internal. Each
 name is imported when it is first used, because services and commands import this package too and need none of them.

@@ -1,8 +1,16 @@
 """Compares the output that a guide shows with the real one."""
 
 import re
+from pathlib import Path
 
+COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
 SCRIPT = re.compile(r"^```python\n# Save as (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+
+
+def save_scripts(page: str) -> None:
+    """Write the files that a page tells its reader to save into the working directory."""
+    for name, code in SCRIPT.findall(page):
+        Path(name).write_text(code, encoding="utf-8")
 
 
 def mask(output: str) -> str:

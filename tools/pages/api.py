@@ -12,7 +12,8 @@ import zarathustra
 from tools.pages.markdown import MAX_WIDTH, build_list, build_page, build_paragraph, quote
 
 INTRODUCTION: Final = """\
-Import these names from `zarathustra`. The [tutorial](../tutorial.md#the-same-in-a-notebook) shows them at work.
+Import these names from `zarathustra`. The [README](../../README.md) shows them at work in a continuous project, and
+[a notebook](../guides/first-competition.md#the-same-in-a-notebook) in a competition.
 
 - Calls block, and work in notebooks. Every error that you can act on is a `ZarathustraError`: an `Invalid` if the input
   is wrong, and a `Retry` if a node or a service did not respond.

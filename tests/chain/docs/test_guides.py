@@ -1,6 +1,6 @@
-"""Runs the guides to continuous projects, and the pipeline in the entrant's guide, in order and as written.
+"""Runs the README's example, the tutorial, the guide to JSON projects and the entrant's pipeline, as written.
 
-Training and scoring a model take a minute with torch, so only the nightly run includes those steps.
+Training and scoring the JSON project's model take a minute, so only the nightly run includes those steps.
 Otherwise an untrained model is submitted. The output shown in the guides is not compared.
 """
 
@@ -8,6 +8,7 @@ import asyncio
 import re
 import runpy
 import shlex
+import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -21,6 +22,7 @@ from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
+from tests.kit.pages import COMMAND, save_scripts
 from tests.kit.paths import ROOT
 from tests.kit.simnet.projects import TERMS
 from tests.kit.sizes import sizes
@@ -60,21 +62,17 @@ def read_section(guide: str, heading: str) -> str:
     return text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
 
 
-def run_section(heading: str, *, with_torch: bool, guide: str = "project-files.md") -> None:
-    """Run the commands and programs in a section of a guide, and fail at the first error."""
-    blocks = BLOCK.findall(read_section(guide, heading))
+def run_section(heading: str, *, with_torch: bool) -> None:
+    """Run the commands and programs in a section of the guide to JSON projects, and fail at the first error."""
+    blocks = BLOCK.findall(read_section("project-files.md", heading))
     assert blocks
     for language, text in blocks:
         if language == "python":
-            if named := re.match(r"# (\w+\.py)\n", text):
-                Path(named[1]).write_text(text)
-            elif with_torch:
+            if with_torch:
                 exec(compile(text, heading, "exec"), {})  # noqa: S102  (the guide's own program)
             continue
         for line in re.findall(r"^\$ (?!python ).*", text, re.MULTILINE):
             if "dry-run" in line and not with_torch:
-                continue
-            if "verify" in line:  # it would fail, because this network's operators make up their scores
                 continue
             _prompt, program, *arguments = shlex.split(line)
             assert program == "zarathustra"
@@ -93,13 +91,24 @@ def keep_key(path: Path, key: EcdsaSecretKey) -> None:
     save_ecdsa_keystore(path, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
 
 
+async def open_example_project(network: NetworkFile) -> None:
+    """Publish project 1, as `devnet up` does."""
+    async with open_client(network.network, ACCOUNTS[OWNER], poll_seconds=0.01) as client:
+        project_id = await publish_project(client, load_artefacts(), replace(TERMS, attempt_blocks=20))
+        await wait_for_project_open(client.reader, project_id)
+
+
 @sizes("with_torch", False, True)
 def test_owner_following_the_guide_publishes_and_recovers_unspent_funds(
     with_torch: bool, network: NetworkFile, capsys: pytest.CaptureFixture[str]
 ) -> None:
     # An existing keystore that is fast to decrypt.
     keep_key(Path("home/zarathustra/keys/default.json"), ACCOUNTS[CONTRIBUTOR])
+    run_command("zarathustra config init --network network.json --password-file password")
     run_section("Publish a project", with_torch=with_torch)
+    for command in ("show 1", "top-up 1 --pool '1 ETH' --budget '0.5 ETH'", "close 1", "withdraw 1"):
+        run_command(f"zarathustra project {command}")
+    run_command("zarathustra account withdraw")
     run_section("Build your own project", with_torch=with_torch)
     out = capsys.readouterr().out
     assert "OPEN, champion 0 with R² 0.9000" in out
@@ -111,16 +120,17 @@ def test_owner_following_the_guide_publishes_and_recovers_unspent_funds(
 def test_contributor_following_the_guide_is_paid(
     with_torch: bool, network: NetworkFile, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def open_project() -> None:
-        async with open_client(network.network, ACCOUNTS[OWNER], poll_seconds=0.01) as client:
-            project_id = await publish_project(client, load_artefacts(), replace(TERMS, attempt_blocks=20))
-            await wait_for_project_open(client.reader, project_id)
-
-    asyncio.run(open_project())
+    asyncio.run(open_example_project(network))
     keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
     Path("model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=7))
     capsys.readouterr()  # discard the setup's output
+    run_command("zarathustra config init --network network.json --key-file key.json --password-file password")
+    run_command("zarathustra project list")
     run_section("Submit a model", with_torch=with_torch)
+    for command in ("quote 1", "resume", "list", "show 1 1"):
+        run_command(f"zarathustra submission {command}")
+    for command in ("show", "withdraw", "history"):
+        run_command(f"zarathustra account {command}")
     out = capsys.readouterr().out
     assert ("IMPROVED: it would be the new champion" in out) == with_torch
     assert "settled: IMPROVED" in out
@@ -128,18 +138,52 @@ def test_contributor_following_the_guide_is_paid(
     assert find_width(out) <= COLUMNS
 
 
-def test_guide_leads_from_the_owners_module_to_a_paid_champion_in_the_same_class(network, capsys, monkeypatch):
+def run_script(name: str) -> dict:
+    """Run a script that imports its neighbours, in this process, and return its variables."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(Path.cwd())
+        for neighbour in ("model", "evaluator"):
+            patch.delitem(sys.modules, neighbour, raising=False)
+        try:
+            return runpy.run_path(name)
+        finally:
+            for neighbour in ("model", "evaluator"):
+                sys.modules.pop(neighbour, None)
+
+
+def test_tutorial_leads_from_the_owners_module_to_a_champion_in_the_same_class(network, capsys):
+    asyncio.run(open_example_project(network))
+    keep_key(Path("network/development-owner.json"), ACCOUNTS[OWNER])
+    keep_key(Path("network/development-contributor.json"), ACCOUNTS[CONTRIBUTOR])
+    Path("network/development-password").write_text(PASSWORD)
+    save_network(replace(network, formats=OPT_IN_FORMATS), Path("network/network.json"))
+    page = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
+    save_scripts(page)
+
+    _devnet_up, *steps = COMMAND.findall(page)
+    variables = {}
+    for command, _shown in steps:
+        if command.startswith("python "):
+            variables |= run_script(command.removeprefix("python "))
+        else:
+            run_command(command.replace("\\\n", ""))
+
+    assert "IMPROVED: it would be the new champion" in capsys.readouterr().out
+    torch.testing.assert_close(variables["solver"].state_dict(), torch.load("weights.pt"), rtol=0, atol=0)
+
+
+def test_readme_example_gives_the_owner_the_contributors_weights(network, capsys, monkeypatch):
     save_network(replace(network, formats=OPT_IN_FORMATS), Path("all.json"))
     for name, file in {"NETWORK": "all.json", "KEY_FILE": "key.json", "KEY_PASSWORD_FILE": "password"}.items():
         monkeypatch.setenv(f"ZARATHUSTRA_{name}", file)
     keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
+    save_scripts((ROOT / "README.md").read_text(encoding="utf-8"))
 
-    for heading in ("Publish your model", "Improve a model"):
-        run_section(heading, with_torch=True, guide="continuous.md")
+    variables = run_script("market.py")
 
-    assert "IMPROVED: it would be the new champion" in capsys.readouterr().out
-    solver = Zarathustra.from_profile().project(1).load_champion_into(runpy.run_path("entry/model.py")["Solver"]())
-    torch.testing.assert_close(solver.state_dict(), torch.load("weights.pt"), rtol=0, atol=0)
+    assert "IMPROVED" in capsys.readouterr().out.splitlines()
+    assert variables["submission"].reward.amount > 0
+    torch.testing.assert_close(variables["net"].state_dict(), variables["better"].state_dict(), rtol=0, atol=0)
 
 
 def run_command(line: str, *, status: int = 0) -> None:

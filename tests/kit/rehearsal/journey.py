@@ -171,12 +171,12 @@ class Journey:
 
 
 def create_homes(folder: Path, names: Iterable[str]) -> None:
-    """Create each person's home folder, and give the entrant the tutorial's scripts."""
+    """Create each person's home folder, and give the entrant the first competition's scripts."""
     for home in (folder / name for name in names):
         home.mkdir()
         for name in ("deploy", "devnet"):  # everybody works in a clone
             (home / name).symlink_to(ROOT / name)
-    for name, code in SCRIPT.findall((ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")):
+    for name, code in SCRIPT.findall((ROOT / "docs/guides/first-competition.md").read_text(encoding="utf-8")):
         (folder / "entrant" / name).write_text(code)
 
 

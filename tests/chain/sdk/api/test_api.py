@@ -1,4 +1,4 @@
-"""Tests of the synchronous API on a continuous project, and of pulled media. The tutorial covers a competition."""
+"""Tests of the synchronous API on a continuous project, and of pulled media. An e2e test covers a competition."""
 
 from dataclasses import replace
 from pathlib import Path

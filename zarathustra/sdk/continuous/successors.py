@@ -9,11 +9,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.continuous.own_code import OwnFile
-from zarathustra.sdk.continuous.supervised import EXPRESSIONS
+from zarathustra.sdk.continuous.supervised import OFFERED_METRICS
 from zarathustra.sdk.network.client import OpenReader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.download import fetch_artefacts, fetch_spec
@@ -42,7 +41,7 @@ def inherit_options(options: ContinuousOptions, predecessor: ProjectSpec, evalua
     """Fill in the options that were left out. With another metric or direction, the old values mean nothing."""
     about, measure = predecessor.metadata, predecessor.measure
     options = replace(options, licence=options.licence or about.licence)
-    by_label = {METRICS[name].label: METRICS[name].option for name in EXPRESSIONS}
+    by_label = {metric.label: metric.option for metric in OFFERED_METRICS}
     metric = measure.name if evaluator.find_function("evaluate") else by_label.get(measure.name)
     is_higher_better = measure.factor > 0
     if options.metric not in (None, metric) or options.higher_is_better not in (None, is_higher_better):

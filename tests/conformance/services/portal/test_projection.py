@@ -561,7 +561,10 @@ async def test_pause_after_the_deployment_does_not_lengthen_a_young_chains_block
     chain.mine(*publish(2), *publish(3), *publish(4))
     async with open_database(f"sqlite:///{tmp_path}/a") as database:
         await take(database, early + chain.records[len(early) :])
-        async with database.read() as connection:
+        async with database.write() as connection:
+            await connection.execute(
+                state.update().values(block_number=8, block_ms=1_000 * chain.records[-1].timestamp_s)
+            )
             assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK
 
 
@@ -571,6 +574,6 @@ async def test_few_missed_slots_do_not_lengthen_the_block_time(tmp_path: Path) -
     async with open_database(f"sqlite:///{tmp_path}/a") as database:
         await take(database, chain.records)
         async with database.write() as connection:
-            later = {"block_number": state.c.block_number + 1_000, "block_ms": state.c.block_ms + 12_200_000}
+            later = {"block_number": 1_002, "block_ms": 1_000 * chain.records[-1].timestamp_s + 12_200_000}
             await connection.execute(state.update().values(**later))
             assert (await read_clock(connection)).block_seconds == SECONDS_PER_BLOCK

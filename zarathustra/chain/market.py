@@ -31,6 +31,7 @@ from zarathustra.chain.stored import (
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import terms_hash
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.events import ModelImproved, RewardReturned
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import (
     FIRST_MARKET,
@@ -202,6 +203,14 @@ class MarketReader:
         """Return a submission's raw contract storage. Index 0 is the project owner's baseline model."""
         view = ViewCall(self._deployment.get_market(project_id), "getSubmission", (project_id, index))
         return view.parse_struct(await self._fetch(view), StoredSubmission)
+
+    async def fetch_winners(self, project_id: ProjectId) -> dict[SubmissionIndex, Submission]:
+        """Return every submission that became champion, in order, except those that a dispute overturned."""
+        first = (await self.fetch_stored_project(project_id)).created_at
+        improved = await self._history.fetch_since(ModelImproved, project_id, first)
+        overturned = {fact.index for fact in await self._history.fetch_since(RewardReturned, project_id, first)}
+        indexes = [fact.index for fact in improved if fact.index not in overturned]
+        return {index: await self.fetch_submission(project_id, index) for index in indexes}
 
     async def fetch_indexes_of(self, project_id: ProjectId, contributor: Address) -> list[SubmissionIndex]:
         """Return the indexes of an account's submissions to a project, without the baseline. This needs no logs."""

@@ -54,11 +54,12 @@ def _encode_setting(value: object) -> object:
 
 def restore_adapter_names(found: Mapping[str, Any], names: Iterable[str]) -> dict[str, Any]:
     """Return the tensors of a file that peft saved under the `names` of the model's state dict."""
-    full = {_to_saved_name(name): name for name in names if name not in found}
+    full = {to_saved_name(name): name for name in names if name not in found}
     return {full.get(name, name): tensor for name, tensor in found.items()}
 
 
-def _to_saved_name(name: str) -> str:
+def to_saved_name(name: str) -> str:
+    """Return the name under which peft saves a tensor of a model's state dict."""
     for pattern, replacement in RENAMINGS:
         name = re.sub(pattern, replacement, name)
     return name

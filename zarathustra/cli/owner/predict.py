@@ -1,4 +1,4 @@
-"""`zarathustra project predict` and `export`: use a project's model on new rows, here or in ONNX Runtime."""
+"""`zarathustra project predict` and `export`: use a project's model on new rows, or take it elsewhere."""
 
 import codecs
 from contextlib import AbstractContextManager, nullcontext
@@ -9,14 +9,15 @@ from typing import Final
 
 import click
 
-from zarathustra.cli.context import ID, NEW_FILE, optional_network_option
+from zarathustra.cli.context import ID, NEW_FILE, PathType, optional_network_option
 from zarathustra.cli.extras import require_package
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.files.user_files import WriteFile, reserve_file
+from zarathustra.files.user_files import WriteFile, reserve_file, write_file
 from zarathustra.formats.preprocessing import Supervised, list_targets
+from zarathustra.sdk.hub_export.folder import fetch_hub_files
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.inference.streaming import write_predictions
@@ -59,15 +60,46 @@ def predict(
 
 @click.command()
 @click.argument("project")
-@click.argument("output", type=NEW_FILE)
+@click.argument("output", type=PathType(path_type=Path))
+@click.option("--hugging-face", is_flag=True, help="Write a folder with the weights or the adapter, and a model card.")
 @force_option
 @optional_network_option
-def export(network: Network | None, project: str, output: Path, force: bool) -> None:
-    """Write a project's champion to OUTPUT as ONNX, with the preprocessing inside.
+def export(network: Network | None, project: str, output: Path, hugging_face: bool, force: bool) -> None:
+    """Write a project's champion to OUTPUT, as ONNX or as a folder for Hugging Face.
 
-    PROJECT is a project's id or a local project folder. A model of sentences takes token ids, so its tokenizer is
-    written beside it: model.tokenizer.json for model.onnx.
+    PROJECT is a project's id or, for ONNX, a local project folder. The ONNX file includes the preprocessing. A model of
+    sentences takes token ids, so its tokenizer is written beside it: model.tokenizer.json for model.onnx.
     """
+    if hugging_face:
+        _export_for_hub(network, project, output, force)
+    else:
+        _export_onnx(network, project, output, force)
+
+
+def _export_for_hub(network: Network | None, project: str, folder: Path, force: bool) -> None:
+    if not project.isdigit():
+        raise click.BadParameter(
+            "the score and the credits are on chain, so pass the project's id", param_hint="PROJECT"
+        )
+    if folder.is_file():
+        raise click.BadParameter(f"{str(folder)!r} is a file, but --hugging-face writes a folder", param_hint="OUTPUT")
+    if not force and any(folder.glob("[!.]*")):  # a new clone of a repository has only hidden files
+        raise Invalid(
+            Reason.FILE_EXISTS, "the folder is not empty; add --force to overwrite its model and card", path=folder
+        )
+    project_id = ProjectId(ID.convert(project, None, None))
+    files, description = read(_require_network(network), lambda reader: fetch_hub_files(reader, project_id))
+    _print_to_stderr("model", description)
+    for name, content in files.items():
+        write_file(folder / name, content)
+        _print_to_stderr("wrote", str(folder / name))
+
+
+def _export_onnx(network: Network | None, project: str, output: Path, force: bool) -> None:
+    if output.is_dir():
+        raise click.BadParameter(
+            f"{str(output)!r} is a directory: name a file, or add --hugging-face", param_hint="OUTPUT"
+        )
     require_package("onnx")
     with _reserve_output_file(output, force) as write:
         predictor = _open_model(network, project)
@@ -100,13 +132,17 @@ def _open_model(network: Network | None, project: str) -> Predictor:
         if not Path(project).is_dir():
             raise click.BadParameter(f"{project!r} is neither a project id nor a folder", param_hint="PROJECT")
         predictor = load_predictor(Path(project))
-    elif network is None:
-        raise click.UsageError("a project id needs a network: pass --network, or run `zarathustra config init`")
     else:
         project_id = ProjectId(ID.convert(project, None, None))
-        predictor = read(network, lambda reader: fetch_predictor(reader, project_id))
+        predictor = read(_require_network(network), lambda reader: fetch_predictor(reader, project_id))
     _print_to_stderr("model", predictor.description)
     return predictor
+
+
+def _require_network(network: Network | None) -> Network:
+    if network is None:
+        raise click.UsageError("a project id needs a network: pass --network, or run `zarathustra config init`")
+    return network
 
 
 def _print_to_stderr(label: str, text: str) -> None:

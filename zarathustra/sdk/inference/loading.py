@@ -75,7 +75,7 @@ async def _fetch_champion(reader: Reader, project_id: ProjectId) -> Predictor:
     predictor = Predictor(
         *read_model(spec.architecture, parameters, await fetch_referenced_file(reader, document)),
         _parse_model_preprocessing(preprocessing) if preprocessing else None,
-        await _fetch_description(reader, project_id, project.champion_index),
+        await fetch_description(reader, project_id, project.champion_index),
     )
     with suppress(Retry, Invalid):  # the training rows only improve the warnings
         if isinstance(predictor.preprocessing, RawPreprocessing):
@@ -100,7 +100,8 @@ def _parse_model_preprocessing(raw: bytes) -> Supervised | TextPreprocessing:
     return parsed
 
 
-async def _fetch_description(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> str:
+async def fetch_description(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> str:
+    """Say which submission the champion is, and whether its result can still be overturned."""
     if index == BASELINE_INDEX:
         return f"the baseline of project {project_id}; no submission has beaten it"
     reward = await reader.market.fetch_withheld(project_id, index)

@@ -1,0 +1,117 @@
+"""Writes a Hugging Face model card. The owner's text is untrusted, and never becomes Markdown, HTML or YAML."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Final
+from unicodedata import normalize
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.formats.measures import Measure, describe_test_data
+from zarathustra.formats.metadata import Metadata, clean_text
+from zarathustra.sdk.hub_export.credits import Provenance
+from zarathustra.sdk.hub_export.weights import ModelFiles
+
+# The Hub refuses a licence id that it does not know, so all but these common ones become "other".
+HUB_LICENCES: Final = (
+    *("apache-2.0", "mit", "bsd-2-clause", "bsd-3-clause", "isc", "mpl-2.0", "unlicense", "openrail"),
+    *("gpl-2.0", "gpl-3.0", "lgpl-2.1", "lgpl-3.0", "agpl-3.0"),
+    *("cc0-1.0", "cc-by-4.0", "cc-by-sa-4.0", "cc-by-nd-4.0", "cc-by-nc-4.0", "cc-by-nc-sa-4.0", "cc-by-nc-nd-4.0"),
+)
+MARKUP: Final = re.compile(
+    r"""[\\`*_{}\[\]<>#+|~&$@]      # Markdown, HTML, formulas and mentions
+      | :(?=\S) | \.(?=[^\W\d])     # bare links
+      | ^- | (?<=\d)[.)](?=\s|$)    # lists
+    """,
+    re.VERBOSE,
+)
+
+
+def write_card(about: Metadata, measure: Measure, provenance: Provenance, model: ModelFiles) -> str:
+    """Return the text of `README.md`."""
+    blocks = [
+        _write_header(about, measure, provenance, model),
+        f"# {_escape(about.title)}",
+        *map(_escape, about.description.split("\n\n")),
+        "## Verified score",
+        *_describe_score(measure, provenance),
+        "## Credits",
+        *_describe_credits(measure, provenance),
+        "## Use",
+        f"```python\n{model.code}\n```",
+        model.note,
+        "## Licence",
+        _escape(about.licence) or "The project names no licence.",
+    ]
+    return "\n\n".join(filter(None, blocks)) + "\n"
+
+
+def _write_header(about: Metadata, measure: Measure, provenance: Provenance, model: ModelFiles) -> str:
+    """Return the YAML front matter. The owner's words appear only as slugs."""
+    name = f"zarathustra-{provenance.chain_id}-{provenance.project_id}"
+    value = measure.to_value(provenance.champion.challenger_score)
+    fields = {
+        **_describe_licence(about.licence),
+        "library_name": model.library,
+        "base_model": model.base_model,
+        "tags": ["zarathustra", *filter(None, map(_to_slug, about.tags))],
+    }
+    lines = [
+        *(f"{key}: {json.dumps(field)}" for key, field in fields.items() if field),
+        "model-index:",
+        f'- name: "{_to_slug(about.title) or name}"',
+        "  results:",
+        "  - task: {type: other}",
+        f"    dataset: {{type: {name}, name: Test of Zarathustra project {provenance.project_id}}}",
+        # YAML 1.1 reads an exponent without a decimal point as a string.
+        f'    metrics: [{{type: "{_to_slug(measure.name) or "score"}", value: {value:#.8g}}}]',
+    ]
+    return "\n".join(["---", *lines, "---"])
+
+
+def _describe_licence(licence: str) -> dict[str, str]:
+    if not licence.strip():
+        return {"license": "unknown"}
+    hub_id = "-".join(licence.lower().split())
+    if hub_id in HUB_LICENCES:
+        return {"license": hub_id}
+    return {"license": "other", "license_name": _to_slug(licence) or "custom"}
+
+
+def _describe_score(measure: Measure, provenance: Provenance) -> Iterator[str]:
+    champion, direction = provenance.champion, "lower" if measure.factor < 0 else "higher"
+    score = _escape(measure.format_score(champion.challenger_score))
+    yield f"The operators of a Zarathustra network agreed on **{score}** ({direction} is better)."
+    facts = {
+        "model": provenance.status,
+        "test data": describe_test_data(measure, is_gated=provenance.is_gated),
+        "goal": _escape(measure.format_goal()),
+        "market": f"`{format_address(provenance.market)}` on chain {provenance.chain_id}",
+        "scored file": _escape(champion.parameters_cid),
+        "to check the score": f"`zarathustra verify {provenance.project_id} {provenance.index}`",
+    }
+    yield "\n".join(f"- {capitalize(label)}: {text}" for label, text in facts.items() if text)
+
+
+def _describe_credits(measure: Measure, provenance: Provenance) -> Iterator[str]:
+    yield f"`{format_address(provenance.owner)}` published the project and its baseline."
+    rows = []
+    for index, winner in provenance.winners.items():
+        change = measure.format_change(winner.champion_score, winner.challenger_score)
+        rows.append(f"| {index} | `{format_address(winner.contributor)}` | {_escape(change)} |")
+    if rows:
+        yield "\n".join(["| submission | contributor | improvement |", "| --- | --- | --- |", *rows])
+    for earlier in provenance.predecessors:
+        origin = f"Its owner says that it continues project {earlier.project_id} of `{format_address(earlier.owner)}`"
+        names = ", ".join(f"`{format_address(address)}`" for address in earlier.contributors)
+        yield f"{origin}, which was improved by {names}." if names else f"{origin}."
+
+
+def _escape(text: str) -> str:
+    """Return text as one line of Markdown. It uses character references, because backslashes can start a formula."""
+    return MARKUP.sub(lambda found: f"&#{ord(found[0])};", clean_text(text))
+
+
+def _to_slug(text: str) -> str:
+    return re.sub(r"[^a-z0-9.]+", "-", normalize("NFKD", text).lower()).strip("-.")

@@ -1,0 +1,33 @@
+"""Downloads a champion, and builds the files of its Hugging Face repository."""
+
+from contextlib import suppress
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
+from zarathustra.sdk.hub_export.card import write_card
+from zarathustra.sdk.hub_export.credits import fetch_provenance
+from zarathustra.sdk.hub_export.weights import convert_champion
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
+
+
+async def fetch_hub_files(reader: Reader, project_id: ProjectId) -> tuple[dict[str, bytes], str]:
+    """Return the files by name, and a description of the champion. None of the owner's code runs."""
+    spec, fetch = await fetch_spec(reader, project_id), reader.artefacts.fetch
+    if spec.measure.is_predictions:
+        raise Invalid(Reason.BAD_SETTING, "this competition's entries are predictions, so it has no model to export")
+    provenance = await fetch_provenance(reader, project_id, spec)
+    attachments = {}
+    for name in spec.linked_files.keys() & {MODEL_SOURCE, ADAPTER_CONFIG}:
+        with suppress(Invalid):  # the file is too large, or was taken down
+            attachments[name] = await fetch(spec.linked_files[name], max_bytes=LINKED_FILES[name])
+    # The weights come from the card's own verdict, because the champion can change at any time.
+    weights = await fetch(provenance.champion.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+    base = await fetch_referenced_file(reader, spec.get_file("architecture"))
+    model = convert_champion(Artefacts.from_spec(spec, weights, base=base, attachments=attachments))
+    card = write_card(spec.metadata, spec.measure, provenance, model)
+    return {**model.files, "README.md": card.encode()}, provenance.status

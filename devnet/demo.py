@@ -1,11 +1,13 @@
-"""The demo: takes the project f(x) = x² from publication to payout, while some operators lie.
+"""The demo: takes three projects from publication to payout, on one network.
 
-A competition with a hidden test set runs at the same time; see `competition`. The demo makes the same SDK calls as
-users, and reports only results that it read from the chain.
+This module runs f(x) = x², in which some operators lie. `kepler.market` runs an owner's module that contributors
+improve in turn, and `competition` a contest with a hidden test set. The demo makes the same SDK calls as users, and
+reports only results that it read from the chain.
 """
 
 import asyncio
 import contextlib
+import time
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
@@ -18,19 +20,19 @@ from devnet.bootstrap import ETHER, in_a_hurry
 from devnet.competition import Plan, Results, hold_competition
 from devnet.diamonds import ENTRANTS
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
+from devnet.kepler.market import CONTRIBUTORS, MarketResults, run_market
 from devnet.keys import OperatorKeys
 from devnet.network import Devnet, Misbehaviour
 from devnet.running.children import run_python
 from devnet.running.ledger import GasUse, fetch_events, fetch_gas
 from devnet.running.progress import Progress
+from devnet.submitting import Entry, enter, enter_cid, submit, wait_for_release
 from devnet.traffic import Traffic, count_signing_sites, fetch_traffic
-from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.events import ChainEvent, ModelImproved, SubmissionCommitted, TaskRejected, TaskSubmitted
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.drafting.baselines.networks import build_random_parameters
-from zarathustra.files.user_files import read_parameters
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.network.client import Client, Reader, open_client
@@ -39,10 +41,10 @@ from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions import contributor as sdk_contributor
-from zarathustra.sdk.submissions.tickets import Ticket
 
 SETTLE_SECONDS = 180.0  # a generous time limit, after which the demo fails
 COMPETITION_SECONDS = 2 * SETTLE_SECONDS
+MARKET_SECONDS = 3 * SETTLE_SECONDS
 LYING_ATTESTER = 3
 IMPROVED, WORSE, COPY = (SubmissionIndex(index) for index in (1, 2, 3))
 MISBEHAVIOUR = Misbehaviour(lying_performers_submission=WORSE, lying_attester=LYING_ATTESTER)
@@ -87,8 +89,11 @@ class Outcomes:
     gas: list[GasUse]
     reports: dict[str, bytes]
     competition: Results
+    market: MarketResults
     expectations: list[Expectation] = field(default_factory=list)
     traffic: Sequence[Traffic] = ()
+    reward: Wei = Wei(0)
+    operator_fees: Wei = Wei(0)
 
     @property
     def is_success(self) -> bool:
@@ -138,9 +143,35 @@ async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]
         for entry in entries:
             await entry.reveal()
         submissions = await watching
+        market, competition = await run_market_beside(competing, devnet, owner, progress)
         return await pay_and_check(
-            devnet, progress, project_id, submissions, (first, second, third), competition=await competing
+            devnet, progress, project_id, submissions, (first, second, third), competition=competition, market=market
         )
+
+
+async def run_market_beside(
+    competing: Awaitable[Results], devnet: Devnet, owner: Client, progress: Progress
+) -> tuple[MarketResults, Results]:
+    """Run the owner's module while the competition waits for its deadlines, and record the time that this adds."""
+    started = time.monotonic()
+
+    async def improve() -> MarketResults:
+        async with contextlib.AsyncExitStack() as stack, asyncio.timeout(MARKET_SECONDS):
+            network = devnet.network_without_node
+            clients = {name: await stack.enter_async_context(open_account(devnet, network)) for name in CONTRIBUTORS}
+            results = await run_market(owner, clients, devnet.directory / "work", progress)
+        progress.seconds["Market: all steps"] = time.monotonic() - started
+        return results
+
+    improving = asyncio.create_task(improve())
+    try:
+        competition = await competing
+        competition_ended = time.monotonic()
+        market = await improving
+    finally:
+        improving.cancel()
+    progress.seconds["Market: after the competition had ended"] = time.monotonic() - competition_ended
+    return market, competition
 
 
 async def watch_outcomes(
@@ -167,6 +198,7 @@ async def pay_and_check(
     contributors: tuple[Client, Client, Client],
     *,
     competition: Results,
+    market: MarketResults,
 ) -> Outcomes:
     """Withdraw what the contracts owe each account, then check that the chain's state is as the demo expects."""
     first, second, third = contributors
@@ -190,7 +222,10 @@ async def pay_and_check(
             gas=await fetch_gas(reader.rpc, reader.deployment),
             reports=await fetch_reports(reader, events),
             competition=competition,
+            market=market,
             traffic=[await fetch_traffic(devnet, site) for site in devnet.sites],
+            reward=Wei(won - TERMS.bond),
+            operator_fees=Wei(sum(fees.values())),
         )
     with progress.step("Anyone can check a verdict: seed, votes, report, scores and outcome of submission 1"):
         problems = check_evidence(await collect_evidence(reader, project_id, IMPROVED))
@@ -214,7 +249,7 @@ async def pay_and_check(
         expect_gateways_crossed(devnet, outcomes)
     expect("both honest operators were paid", all(fees[number] > 0 for number in fees if number != LYING_ATTESTER))
     expect("the website shows the same outcomes", await shows_outcomes(devnet.portal_url, project_id, submissions))
-    for text, is_met in competition.expectations.items():
+    for text, is_met in {**competition.expectations, **market.expectations}.items():
         expect(text, is_met)
     return outcomes
 
@@ -241,12 +276,6 @@ async def shows_outcomes(
                     return True
             await asyncio.sleep(POLL_SECONDS)
     return False
-
-
-async def wait_for_release(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Wait until a submission's reward is released, which happens once its result can no longer be disputed."""
-    while (await reader.market.fetch_withheld(project_id, index)).status is not RewardStatus.NONE:
-        await asyncio.sleep(POLL_SECONDS)
 
 
 async def fetch_reports(reader: Reader, events: Sequence[ChainEvent]) -> dict[str, bytes]:
@@ -307,49 +336,10 @@ async def claim_and_withdraw_fees(devnet: Devnet) -> dict[int, Wei]:
     return {keys.number: fee for keys, fee in zip(devnet.operators, fees, strict=True)}
 
 
-async def submit(client: Client, project_id: ProjectId, parameters: Path) -> SubmissionIndex:
-    """Submit a weights file: commit to its hash on chain, upload the file, and reveal its CID."""
-    entry = await enter(client, project_id, parameters)
-    await entry.reveal()
-    return entry.index
-
-
-async def enter(client: Client, project_id: ProjectId, parameters: Path) -> "Entry":
-    """Start a submission by committing to a weights file on chain. The file stays private until the reveal."""
-    cid = await sdk_contributor.prepare_parameters(client, project_id, read_parameters(parameters))
-    return await enter_cid(client, project_id, cid, parameters)
-
-
 async def enter_copy(client: Client, project_id: ProjectId, *, of: SubmissionIndex) -> "Entry":
     """Start a submission that copies another contributor's already public weights."""
     revealed = await client.reader.market.fetch_submission(project_id, of)
     return await enter_cid(client, project_id, Cid(revealed.parameters_cid))
-
-
-async def enter_cid(client: Client, project_id: ProjectId, cid: Cid, parameters: Path | None = None) -> "Entry":
-    """Start a submission by committing to the CID of its weights on chain.
-
-    `parameters` is the file to upload, unless the store already has it.
-    """
-    ticket = await sdk_contributor.create_ticket(client, project_id, cid)
-    return Entry(client, ticket, await sdk_contributor.commit(client, ticket), parameters)
-
-
-@dataclass(frozen=True)
-class Entry:
-    """A submission that is committed but not yet revealed."""
-
-    client: Client
-    ticket: Ticket
-    index: SubmissionIndex
-    parameters: Path | None
-
-    async def reveal(self) -> None:
-        """Wait until the submission is first in the project's queue, then reveal its model.
-
-        Until then, nobody can copy the model.
-        """
-        await sdk_contributor.reveal(self.client, self.ticket, self.index, self.parameters)
 
 
 async def train(architecture: Path, parameters: Path) -> None:

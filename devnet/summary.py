@@ -1,36 +1,81 @@
-"""The demo's summary: tables for the terminal, and the same data as `summary.json`."""
+"""The demo's summary: a closing screen, all tables as `summary.txt`, and their data as `summary.json`."""
 
 import json
 from collections.abc import Sequence
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+from rich import box
 from rich.console import Console
-from rich.table import Table
+from rich.table import Column, Table
 
+from devnet.bootstrap import ETHER
 from devnet.competition import Results
-from devnet.demo import Expectation, Outcomes, show
+from devnet.demo import IMPROVED, Expectation, Outcomes, show
 from devnet.network import Devnet
 from devnet.running.memory import MemoryPeak
 from devnet.running.progress import Progress
+from zarathustra.core.competition import Stage
 from zarathustra.core.events import SubmissionRevealed, SubmissionSettled
 from zarathustra.core.types import SubmissionIndex
 
 MIB = 1024 * 1024
 STORIES = {0: "the owner's baseline", 1: "trained", 2: "worse; its first performer lied", 3: "a copy of 1"}
+NEXT_STEPS = """
+What to try next
+  zarathustra devnet up   keep a network and its website running (make devnet)
+  docs/tutorial.md        publish your own module, improve it, and get paid
+  examples/               start from a PDE solver, a controller or an LLM"""
 
 
 def print_closing(console: Console, outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: MemoryPeak) -> None:
-    """Print the tables of the run, and where logs, reports and summary are."""
-    console.print(_build_submission_table(outcomes))
-    console.print(_build_competition_table(outcomes.competition))
-    console.print(_build_site_table(outcomes))
-    console.print(_build_gas_table(outcomes))
-    console.print(_build_timing_table(progress, devnet, peak))
-    console.print(build_expectations("Read back from the chain", outcomes.expectations))
-    for name in ("logs", "reports", "summary.json"):
-        console.print(f"{name:<13} {devnet.directory / name}", highlight=False, soft_wrap=True)
+    """Write the tables of the run to `summary.txt`, and print one screen with the payments and the next steps."""
+    path = devnet.directory / "summary.txt"
+    with path.open("w", encoding="utf-8") as file:
+        Console(file=file, width=120, color_system=None).print(
+            _build_payment_table(outcomes),
+            _build_submission_table(outcomes),
+            _build_competition_table(outcomes.competition),
+            _build_site_table(outcomes),
+            _build_gas_table(outcomes),
+            _build_timing_table(progress, devnet, peak),
+            build_expectations("Read back from the chain", outcomes.expectations),
+        )
+    say, market = partial(console.print, markup=False, highlight=False, soft_wrap=True), outcomes.market
+    console.print("\n[bold]Who improved what, and who was paid[/]", _build_payment_table(outcomes))
+    say(f"Kepler is {market.percent}% of the way to its owner's goal of {market.measure.format_goal()}.")
+    say(f"The next halving: {market.next_step}.")
+    if failed := [expectation for expectation in outcomes.expectations if not expectation.is_met]:
+        console.print(build_expectations("These checks failed", failed))
+    else:
+        say("Lying operators were outvoted. A copy and a false claim earned nothing.")
+        say(f"All {len(outcomes.expectations)} checks passed.")
+    say(f"Checks, gas and times: {path}")
+    say(NEXT_STEPS if outcomes.is_success else f"Logs: {devnet.directory / 'logs'}")
+
+
+def _build_payment_table(outcomes: Outcomes) -> Table:
+    market, competition, square = outcomes.market, outcomes.competition, outcomes.submissions[IMPROVED]
+    table = Table("project", "who", "improvement", Column("paid", justify="right"), box=box.SIMPLE, pad_edge=False)
+    for contribution in market.contributions:
+        scores = contribution.submission.champion_score, contribution.submission.challenger_score
+        table.add_row(
+            "Kepler", contribution.name, market.measure.format_change(*scores), _format_pay(contribution.reward)
+        )
+    change = f"R² {show(square.champion_score)} → {show(square.challenger_score)}"
+    table.add_row("f(x) = x²", "contributor 1", change, _format_pay(outcomes.reward))
+    for name, standing in competition.standings.items():
+        if standing.stage is Stage.WON:
+            change = competition.measure.format_change(standing.scores.champion_score, standing.scores.challenger_score)
+            table.add_row("competition", name, change, _format_pay(competition.reward))
+    table.add_row("all three", "operators", "(they scored the models)", _format_pay(outcomes.operator_fees))
+    return table
+
+
+def _format_pay(amount: int) -> str:
+    return f"{amount / ETHER:.3f} ETH"
 
 
 def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: MemoryPeak) -> Path:
@@ -63,6 +108,11 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
             "guaranteed": outcomes.competition.prize.guaranteed,
             "reward": outcomes.competition.reward,
             "accuracy_on_new_rows": dict(zip(("baseline", "winner"), outcomes.competition.accuracies, strict=True)),
+        },
+        "market": {
+            "project_id": outcomes.market.project_id,
+            "percent_of_goal": outcomes.market.percent,
+            "rewards": {contribution.name: contribution.reward for contribution in outcomes.market.contributions},
         },
         "sites": [asdict(one) for one in outcomes.traffic],
         "gas": {use.function: {"count": use.count, "min": use.minimum, "max": use.maximum} for use in outcomes.gas},

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from devnet.token import USDC_CONTRACT, load_token_abi
-from zarathustra.chain.abi import CONTRACTS, GATEWAYS, load_abi
+from zarathustra.chain.abi import CONTRACTS, DEPLOYMENT_FACTORY, GATEWAYS, load_abi
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, Rpc
@@ -55,9 +55,10 @@ async def fetch_gas(rpc: Rpc, deployment: Deployment) -> list[GasUse]:
 
 
 def _map_selectors_to_names() -> Mapping[bytes, str]:
+    released = map(load_abi, (DEPLOYMENT_FACTORY, *CONTRACTS, GATEWAYS))
     return {
         entry.selector: f"{contract.name}.{name}"
-        for contract in (load_token_abi(USDC_CONTRACT), load_token_abi(), *map(load_abi, (*CONTRACTS, GATEWAYS)))
+        for contract in (load_token_abi(USDC_CONTRACT), load_token_abi(), *released)
         for name, entry in contract.functions.items()
     }
 
@@ -65,4 +66,5 @@ def _map_selectors_to_names() -> Mapping[bytes, str]:
 def _find_called_function(transaction: Mapping[str, str], names: Mapping[bytes, str]) -> str:
     if not transaction.get("to"):
         return "(deployment)"
-    return names.get(parse_data(transaction["input"])[:4], "(transfer)")
+    selector = parse_data(transaction["input"])[:4]
+    return names.get(selector, f"(function 0x{selector.hex()})") if selector else "(transfer)"

@@ -38,7 +38,7 @@ async def fetch_attempts(client: Client, new: Ticket) -> Attempts:
     tickets = [replace(new, salt=derive_salt(new.chain_id, new.market, new.project_id, label)) for label in labels]
     by_commitment = {ticket.commitment: ticket for ticket in tickets}
     finished: dict[SubmissionIndex, StoredSubmission] = {}
-    unrecognized = {}
+    unrecognized: dict[SubmissionIndex, bytes] = {}
     for index, stored in own.items():
         is_same_model = stored.content in by_commitment or stored.content == cid_hash(new.parameters_cid)
         if is_same_model and stored.status is not SubmissionStatus.FINAL:

@@ -157,6 +157,10 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     await verify_best_claim(contest)
     await until(is_paid)
     assert f"The prize is credited to {WALLET}" in await run("ada", "submission resume")
+    await run("visitor", "project export 1 hub --hugging-face")
+    await run("visitor", "project predict hub waves.csv")
+    author = re.search(r"account created (0x\w+)", entered)[1]
+    assert f"`{author.lower()}` | RMSE" in (contest.folder / "hub/README.md").read_text()
 
     good, poor = (re.search(r"leaderboard RMSE (\S+)", text)[1] for text in (entered, worse))
     listed = await run("ada", "submission list --tickets another-machine")

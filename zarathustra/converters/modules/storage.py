@@ -115,7 +115,8 @@ def _encode_base(traced: TracedModule, architecture: Architecture) -> bytes:
         tensor = torch.from_numpy(array.copy())
         return _narrow(tensor) if architecture.has_compact_base else tensor
 
-    stored, views = {}, {}
+    stored = {}
+    views: dict[str, str] = {}
     for one, tensor in traced.fixed.items():
         name, values = FIXED_PREFIX + one.name, _cast_fixed(read_values(tensor).reshape(one.stored_shape))
         stored[name] = to_stored(values)

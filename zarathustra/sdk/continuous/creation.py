@@ -111,8 +111,9 @@ async def create_project(
 
     terms = load_terms(folder, ANY_LIMITS, offer.market.token)
     needed_work = _estimate_work(spec.fixed_architecture, plan.without_spare_calls(), round_seconds)
-    spare_cost = terms.currency.format(offer.compute_cost(work) - offer.compute_cost(needed_work))
-    notes = describe_scoring(spec, prepared, baseline, spare_cost) | describe_terms(terms, spec, baseline, offer)
+    spare_cost = offer.compute_cost(work) - offer.compute_cost(needed_work)
+    shown_cost = f"up to {terms.currency.format(spare_cost)}" if spare_cost else "nothing"
+    notes = describe_scoring(spec, prepared, baseline, shown_cost) | describe_terms(terms, spec, baseline, offer)
     if options.after is not None:
         notes = {"follows": f"project {options.after}, whose champion is the baseline"} | notes
     warnings += check_noise(spec.measure, prepared.trial, scores, terms) + _check_network(folder, spec, network)

@@ -27,7 +27,7 @@ from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 
 CONTRIBUTORS: Final = {"contributor A": 2, "contributor B": 6, "contributor C": 2}  # each cuts the error by this factor
-PAY_TOLERANCE: Final = 0.2  # only the proven part of a gain is paid, and it depends on the test data
+PAY_TOLERANCE: Final = 0.25  # training overshoots a halving, and the proven gain depends on the test data
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from devnet.kepler.evaluator import generate
 
 HIDDEN: Final = 16
 SAMPLES: Final = 512
+VALIDATION_SAMPLES: Final = 8_192
 MAX_STEPS: Final = 2_000
 SHAPES: Final = {"hidden.weight": (HIDDEN, 2), "hidden.bias": (HIDDEN,), "out.weight": (1, HIDDEN), "out.bias": (1,)}
 
@@ -26,9 +27,11 @@ def fit_baseline() -> Weights:
 
 def improve(weights: Weights, *, factor: float, seed: int) -> Weights:
     """Train on fresh samples until the mean absolute error is `factor` times smaller, or for MAX_STEPS."""
-    orbits, angles = generate(np.random.default_rng(seed), SAMPLES)
+    rng = np.random.default_rng(seed)
+    orbits, angles = generate(rng, SAMPLES)
+    validation = generate(rng, VALIDATION_SAMPLES)
     errors, damping = angles - predict(weights, orbits), 100.0
-    target = np.abs(errors).mean() / factor
+    target = _compute_mae(weights, *validation) / factor
     for _ in range(MAX_STEPS):
         candidate = _add_step(weights, _solve_ridge(_compute_jacobian(weights, orbits), errors, damping))
         new_errors = angles - predict(candidate, orbits)
@@ -36,13 +39,17 @@ def improve(weights: Weights, *, factor: float, seed: int) -> Weights:
             weights, errors, damping = candidate, new_errors, damping / 2
         else:
             damping *= 4
-        if np.abs(errors).mean() <= target:
+        if _compute_mae(weights, *validation) <= target:
             break
     return {name: tensor.astype(np.float32) for name, tensor in weights.items()}
 
 
 def predict(weights: Weights, orbits: np.ndarray) -> np.ndarray:
     return np.asarray(_activate(weights, orbits) @ weights["out.weight"][0] + weights["out.bias"])
+
+
+def _compute_mae(weights: Weights, orbits: np.ndarray, angles: np.ndarray) -> float:
+    return float(np.abs(predict(weights, orbits) - angles).mean())
 
 
 def _activate(weights: Weights, orbits: np.ndarray) -> np.ndarray:

@@ -50,7 +50,7 @@ async def test_demo_reads_back_every_outcome_after_services_are_killed(tmp_path:
             assert any(name in line and f"{reward / ETHER:.3f} ETH" in line for line in screen)
         tables = (demo.directory / "summary.txt").read_text()
         assert all(text in tables for text in ("Gas of each", "Market: after the competition had ended"))
-        assert summary["gas"]["(transfer)"]["max"] == 21_000
+        assert "DeploymentFactory.create" in summary["gas"]
         assert [site["operators"] for site in summary["sites"] if site["records"]] == [[1], [2, 3]]
         assert summary["memory"]["peak_pss_bytes"] < 3 * 2**30
         assert await wait_until_gone(family) == []

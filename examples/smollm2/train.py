@@ -1,49 +1,45 @@
-"""Trains LoRA adapters for the frozen SmolLM2 on newly generated sums.
+"""Fine-tunes a pulled project's champion with peft, and saves the folder to submit.
 
-python examples/smollm2/train.py PROJECT_FOLDER PARAMETERS_FILE --steps 20
+python examples/smollm2/train.py project-2 adapter
 """
 
 import argparse
-import runpy
-from pathlib import Path
 
+import peft
 import torch
-from torch.nn import functional
+from transformers import AutoModelForCausalLM
 
-from zarathustra import save_parameters, to_torch
+import zarathustra
 
 BATCH = 8
-LEARNING_RATE = 3e-3
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Train adapters of SmolLM2 on sums.")
-    parser.add_argument("folder", type=Path, help="the folder with write_project.py and its output")
-    parser.add_argument("parameters", type=Path, help="where to write the safetensors file")
-    parser.add_argument("--steps", type=int, default=20)
+    parser = argparse.ArgumentParser(description="Train an adapter.")
+    parser.add_argument("project", help="the pulled folder")
+    parser.add_argument("adapter", help="the folder to write")
+    parser.add_argument("--steps", type=int, default=60)
     arguments = parser.parse_args()
-    parameters, loss = train(arguments.folder, steps=arguments.steps)
-    arguments.parameters.write_bytes(parameters)
-    print(f"loss {loss:.4f} nats a token")
 
+    config = peft.PeftConfig.from_pretrained(arguments.project)
+    pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
+    model = zarathustra.load_champion(peft.get_peft_model(pretrained, config), arguments.project).train()
+    optimizer = torch.optim.Adam([weight for weight in model.parameters() if weight.requires_grad], 1e-3)
 
-def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
-    """Train for `steps` batches, starting from the initial adapters. Return their weights and the final loss."""
-    files = ("architecture.json", "initial.safetensors", "base.safetensors")
-    module = to_torch(*((folder / name).read_bytes() for name in files))
-    (length,) = module.architecture.inputs[0].shape
-    write_sums = runpy.run_path(str(folder / "write_project.py"))["write_sums"]
-    text = torch.from_numpy(write_sums(steps * BATCH * length + 1, seed=2).astype(int))
-    rows, following = (part.reshape(steps, BATCH, length) for part in (text[:-1], text[1:]))
-
-    optimizer = torch.optim.Adam([one for one in module.parameters() if one.requires_grad], lr=LEARNING_RATE)
-    loss = torch.tensor(float("inf"))
-    for step in range(steps):
-        loss = functional.cross_entropy(module(rows[step]).flatten(0, 1), following[step].flatten())
+    data = zarathustra.generate_data(arguments.project, arguments.steps * BATCH)
+    for step in range(arguments.steps):
+        ids, mask, is_answer = (torch.from_numpy(array[step * BATCH :][:BATCH]) for array in data)
+        length, positions = is_answer.shape[1], (mask.cumsum(1) - 1).clamp(min=0)
+        logits = model(ids, attention_mask=mask, position_ids=positions, logits_to_keep=length + 1).logits[:, :-1]
+        loss = (
+            torch.nn.functional.cross_entropy(logits[is_answer], ids[:, -length:][is_answer], reduction="sum") / BATCH
+        )
         optimizer.zero_grad()
-        loss.backward()  # type: ignore[no-untyped-call]  # torch's
+        torch.autograd.backward(loss)
         optimizer.step()
-    return save_parameters(module), float(loss.detach())
+        if step % 10 == 0:
+            print(f"step {step}: loss {loss.item():.2f}", flush=True)
+    model.save_pretrained(arguments.adapter)
 
 
 if __name__ == "__main__":

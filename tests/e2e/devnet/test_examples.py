@@ -22,6 +22,7 @@ from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
 from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts, load_terms
 from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.training.starter_kit import pull_project
 
 # The input of each training script: the architecture file, or the whole project folder.
@@ -40,7 +41,15 @@ async def test_models_trained_by_the_example_scripts_become_champions(tmp_path: 
 
 @pytest.mark.usefixtures("hub")
 async def test_fine_tuned_language_model_becomes_champion(tmp_path: Path) -> None:
-    await assert_become_champions({"smollm2": "."}, tmp_path)
+    example, folder, pulled = ROOT / "examples" / "smollm2", tmp_path / "questions", tmp_path / "pulled"
+    await run_script(example / "create.py", folder, "--model=distilbert/distilgpt2", "--dtype=float16")
+    async with run_devnet(tmp_path, Progress(Console())) as devnet, open_account(devnet) as contributor:
+        project_id, terms = await asyncio.wait_for(publish(devnet, folder), PLAY_SECONDS)
+        await pull_project(contributor.reader, project_id, pulled)
+        await run_script(example / "train.py", pulled, tmp_path / "adapter", "--steps=20")
+        weights, _ = await convert_model(contributor.reader, project_id, tmp_path / "adapter")
+        (submitted := tmp_path / "weights.safetensors").write_bytes(weights)
+        assert await asyncio.wait_for(enter(devnet, project_id, terms, submitted), PLAY_SECONDS) is Outcome.IMPROVED
 
 
 @pytest.mark.slow
@@ -92,7 +101,7 @@ async def enter(devnet: Devnet, project_id, terms, parameters: Path) -> Outcome:
         return outcome
 
 
-async def run_script(*command: Path) -> None:
+async def run_script(*command: Path | str) -> None:
     """Run a script of an example with its arguments."""
     running = await asyncio.create_subprocess_exec(sys.executable, *map(str, command))
     assert await running.wait() == 0

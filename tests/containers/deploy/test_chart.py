@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,15 +18,25 @@ from tests.kit.containers.release import (
     Release,
     build_image,
     deploy,
+    forward,
     kubectl,
     open_namespace,
     replace_pods,
 )
 from tests.kit.containers.terminal import follow_steps, list_empty_panels, query, run, wait_until_empty
+from tests.kit.containers.website import enter_through_the_website
 from tests.kit.helm import CHART
 from tests.kit.signing.certificates import make_certificates
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.sdk.publishing.owner import publish_project
+
+FORWARDED = {
+    "chain": (8545, 8545),
+    "store": (5001, 9100),
+    "portal": (9107, 9100),
+    "gateway": (9108, 9108),
+    "relayer": (9111, 9100),
+}
 
 
 @pytest.fixture(scope="module")
@@ -38,11 +49,16 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
 
 
 @pytest.mark.usefixtures("release")
-def test_following_the_install_notes_passes_helm_test_and_pays_the_user(tmp_path: Path) -> None:
+async def test_following_the_install_notes_pays_the_user_and_opens_the_website(tmp_path: Path) -> None:
     output = follow_steps(run("helm", "get", "notes", NAME), tmp_path)
     assert {"Succeeded", f"{NAME}-payment"} <= {*output.split()}
     assert "The contributor was paid: it withdrew" in output
     assert "IMPROVED" in output.split()
+    assert "drop_box_failed" not in output
+    with ExitStack() as stack:
+        for service, (local, port) in FORWARDED.items():
+            stack.enter_context(forward(f"service/{NAME}-{service}", port, local=local))
+        await enter_through_the_website(tmp_path / "guest", tmp_path / "host")
 
 
 async def test_every_dashboard_panel_has_data_after_a_payment(release: Release) -> None:

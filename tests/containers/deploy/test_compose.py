@@ -15,6 +15,7 @@ from tests.kit.containers.terminal import (
     run,
     wait_until_empty,
 )
+from tests.kit.containers.website import enter_through_the_website
 from tests.kit.paths import ROOT
 
 PROMETHEUS_URL = "http://127.0.0.1:9090"
@@ -64,6 +65,12 @@ def test_restarted_demo_resumes_and_its_printed_steps_pay_the_user(tmp_path: Pat
     assert "IMPROVED" in follow_steps(output, tmp_path).split()
     compose("exec", "indexer", "python", "-m", *AUDIT)
     wait_until_empty(lambda: list_empty_panels(PROMETHEUS_URL), deadline_s=120)
+
+
+@pytest.mark.usefixtures("first_output")
+async def test_website_serves_the_network_file_and_takes_an_upload(tmp_path: Path) -> None:
+    compose("cp", "contributor:/var/lib/zarathustra/guest", str(tmp_path))
+    await enter_through_the_website(tmp_path / "guest", tmp_path / "host")
 
 
 def start_demo(*options: str) -> str:

@@ -2,10 +2,11 @@
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import aiohttp
 import pytest
@@ -50,19 +51,33 @@ from zarathustra.signing.keys import EcdsaSecretKey
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 RUN_SECONDS = 900.0
-REGISTRATION_SECONDS = 900
+PERIOD_SECONDS = 3_600  # of registration, claims and each turn; longer than any run, so only the test ends a period
+ATTEMPTS = 24  # of 50 one-second blocks each, so no task expires during a run
 # This evaluator's losses depend on NumPy's memory address, so they differ between processes.
 NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 WALLET = Address(bytes(range(20)))
 
 
+@pytest.fixture(scope="module")
+def lasting_tasks() -> Iterator[None]:
+    with patch("devnet.bootstrap.ATTEMPTS", ATTEMPTS):
+        yield
+
+
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def devnet(plan: Plan, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
+async def devnet(plan: Plan, lasting_tasks: None, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
     """The network. It starts after the training in `plan`, because it uses CPU time even while it waits."""
     folder, tls = tmp_path_factory.mktemp("sites"), make_certificates(tmp_path_factory.mktemp("tls"), "127.0.0.1")
     _SSL_CONTEXT_VERIFIED.load_verify_locations(tls.ca_file)  # aiohttp has read SSL_CERT_FILE at its import
     async with (
-        run_devnet(folder, Progress(Console()), site_count=3, has_relayer=True, choose_specs=lambda _: ()) as running,
+        run_devnet(
+            folder,
+            Progress(Console()),
+            site_count=3,
+            period_s=PERIOD_SECONDS,
+            has_relayer=True,
+            choose_specs=lambda _: (),
+        ) as running,
         AsyncExitStack() as proxies,
     ):
         if find_nginx():  # the payout is worth testing without it too
@@ -101,9 +116,10 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
         open_account(devnet) as owner,
         open_account(devnet) as rival,
         open_client(devnet.network, EcdsaSecretKey.generate()) as entrant,  # has no ETH
+        asyncio.TaskGroup() as background,  # a failure in it ends the test at once
     ):
         assert owner.writer is entrant.writer is None  # neither has an IPFS node
-        deadline = (await fetch_head(devnet.rpc)).timestamp_s + REGISTRATION_SECONDS
+        deadline = (await fetch_head(devnet.rpc)).timestamp_s + PERIOD_SECONDS
         terms = replace(plan.project.terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
         project_id = await publish_project(owner, plan.project.artefacts, terms, test_set=plan.project.test_set)
         assert await share_labels(owner.reader, plan.project, project_id, log_notice) == devnet.relayer_url
@@ -117,7 +133,7 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
         await kill(devnet, "aggregator-3")  # for good, so that the second site must post the winner's verdict
         await second.broker.kill()
         shutil.rmtree(devnet.directory / "kafka-2")
-        skipping = asyncio.create_task(skip_to_the_first_turn(owner.reader, project_id, claims=2))
+        skipping = background.create_task(skip_to_the_first_turn(owner.reader, project_id, claims=2))
         await wait_for_time(owner.reader, (await owner.reader.holdout.fetch_competition(project_id)).release_from)
         await release_test_set(owner, project_id, plan.project.test_set)
         await second.broker.start()

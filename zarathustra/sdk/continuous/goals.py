@@ -3,6 +3,7 @@
 The scale affects prices and thresholds. It never decides which of two models is better.
 """
 
+import re
 from dataclasses import dataclass
 from decimal import Decimal
 from math import ceil, copysign, isfinite
@@ -16,6 +17,7 @@ from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
 
 CHOOSE_DIRECTION: Final = "pass higher_is_better=True or False (--higher-is-better or --lower-is-better)"
+SCORE_NAMES: Final = re.compile(r"reward|return|score|accura|\bacc\b|\bcorrect|fidelity|profit|success|psnr", re.I)
 MIN_ERRORS: Final = 8  # in a batch; with fewer, even a perfect model ties with the champion on too many batches
 # Shares of the baseline's distance from the best value.
 SUGGESTED_DISTANCE: Final = 1e-3
@@ -66,6 +68,9 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
     if goal is None or not isfinite(goal):
         raise Invalid(Reason.BAD_TERMS, f"the goal must be a finite number, not {goal}")
     _require_improvement(baseline, objective, goal)
+    if objective.is_higher_better is None and SCORE_NAMES.search(objective.name):  # a goal of 0.99 for a percentage
+        why = f"the goal of {goal:g} is below your module's {objective.name} of {baseline.mean:g}"
+        raise Invalid(Reason.BAD_SETTING, f"{why}, which sounds like a score: check its unit, and {CHOOSE_DIRECTION}")
     best = _find_limit(baseline, objective.sign, goal) if objective.best is None else objective.best
     if best is None:
         linear = (

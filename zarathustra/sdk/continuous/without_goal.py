@@ -23,7 +23,7 @@ from zarathustra.formats.measures import format_number
 from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.formats.work import Effort
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION, Objective, suggest_goal
+from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION, SCORE_NAMES, Objective, suggest_goal
 from zarathustra.sdk.continuous.limits import (
     LARGE_ROUND,
     SLOW_ROUND_SECONDS,
@@ -42,7 +42,7 @@ from zarathustra.sdk.projects.prize_and_bond import compute_min_bond
 # that are a hundred times worse.
 BASELINE_LOSS: Final = 10.0
 NEAR_ZERO: Final = 1e-4  # as a share of the mean loss
-HIGHER_IS_BETTER: Final = re.compile(r"reward|return|score|accura|\bacc\b|\bcorrect|fidelity|profit|success|psnr|==")
+HIGHER_IS_BETTER: Final = re.compile(f"{SCORE_NAMES.pattern}|==")
 # Shares of the baseline's distance from a perfect score.
 MIN_GAIN: Final = 1e-4
 WORSE_TOLERANCE: Final = 1e-2

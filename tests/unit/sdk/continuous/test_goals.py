@@ -22,9 +22,9 @@ HITS = 1.0 * (NORMAL < 1)
 SKEWED = np.array([0.8] * 15 + [4])
 
 
-def choose(values, **statements):
+def choose(values, name="value", **statements):
     baseline = Baseline(values.ravel(), values.mean(axis=1), (values.min(), values.max()), samples=1000)
-    scale, warnings = choose_scale(baseline, Objective("value", **statements), batch_rounds=1)
+    scale, warnings = choose_scale(baseline, Objective(name, **statements), batch_rounds=1)
     return scale, " ".join(warnings)
 
 
@@ -54,6 +54,13 @@ def test_pay_is_almost_linear_without_a_sure_limit(values, is_higher_better, goa
 def test_unsuitable_goal_is_refused(goal, cause):
     with pytest.raises(Invalid, match=cause):
         choose(NORMAL**2, goal=goal, stated_best=0)
+
+
+def test_lower_goal_for_a_metric_that_is_named_like_a_score_needs_a_direction():
+    with pytest.raises(Invalid, match="check its unit"):
+        choose(100 * HITS, "Accuracy", goal=0.99)
+
+    assert choose(NORMAL**2, "Brier score", goal=0.1, is_higher_better=False)[0].scale > 0
 
 
 def test_perfect_goal_becomes_one_that_the_test_can_resolve():

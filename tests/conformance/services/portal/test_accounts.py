@@ -71,9 +71,15 @@ async def test_account_actions_list_amounts_and_deadlines_for_each_project_state
                 found = [(one.kind, one.is_due, one.amount) for one in actions if one.project_id == project]
                 assert found == case[column], project
             page = (await site.ask(f"/accounts/0x{account.hex()}"))[2].decode()
-            assert all(f'data-action="{one.kind.lower()}"' in page for one in actions if one.is_due)
+            assert all(find_control(action) in page for action in actions if action.is_due)
 
         assert [one.project_id for one in actions[:2]] == [4, 1]  # the earliest deadline comes first
         assert "about 12 Jan 1970, 14:16 UTC" in page  # block 150
         assert f'data-changes-at="{actions[1].date.isoformat()}"' in page
         assert b"<form method" not in await site.wait_for("/projects/8/enter", "You cannot enter from the browser")
+
+
+def find_control(action) -> str:
+    """Return the HTML that starts an action. A top-up needs amounts, so it links to their form."""
+    is_top_up = action.kind == "TOP_UP"
+    return f"/projects/{action.project_id}/manage#top-up" if is_top_up else f'data-action="{action.kind.lower()}"'

@@ -38,7 +38,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, fetch_listing, list_projects
 
 if TYPE_CHECKING:
-    from zarathustra.formats.measures import Measure
+    from zarathustra.formats.measures import OWN_CODE, Measure, describe_test_data
     from zarathustra.sdk.projects.availability import Availability
 
 NO_VALUE: Final = "-"
@@ -287,10 +287,13 @@ async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure
     offer = availability.offer
     reward = f"up to {found.format_amount(offer.reward)} ({params.reward_rule.name})"
     is_public = measure.data_cid is not None and found.gate is None
+    public_data = "public rows: contributors can download them, and may overfit"
+    if measure.kind == OWN_CODE:
+        public_data = describe_test_data(measure)
     return {
         "status": f"{availability.state}: {availability.note}" if availability.note else availability.state,
         **({OWNER_COMMAND: availability.command} if availability.command else {}),
-        **({"test data": "public rows: contributors can download them, and may overfit"} if is_public else {}),
+        **({"test data": public_data} if is_public else {}),
         "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
         "reward": f"none now: {offer.obstacle}" if offer.obstacle else reward,
         **_describe_goal(found, measure, can_pay=not offer.obstacle),

@@ -35,5 +35,5 @@ def test_missing_public_leaderboard_is_mentioned_only_until_there_is_a_ranking()
 
 @pytest.mark.parametrize(("skew", "expected"), [(0.3, []), (-3.0, ["worse"]), (3.0, ["better"])])
 def test_check_mentions_outlying_rounds_only_if_there_are_some(skew, expected):
-    row = _describe_advice(Advice(1_000, None, None, None, skew, None), MEASURE)["detects"]
+    row = _describe_advice(Advice(1_000, None, None, None, skew, None), MEASURE, None)["detects"]
     assert [word for word in ("worse", "better") if word in row] == expected

@@ -61,9 +61,9 @@ def count_calls(rounds: Sequence[TrialRound], samples: int) -> int:
     return calls
 
 
-def count_spare_calls(architecture: Architecture, baseline: Effort) -> int:
+def count_spare_calls(architecture: Architecture, baseline: Effort, *, at_least: int = 0) -> int:
     """Return a generous limit on the calls within the operators' budget. A model that exceeds it loses its bond."""
-    spare = min(MOST_CALLS, SPARE_CALLS * baseline.times)
+    spare = min(MOST_CALLS, max(at_least, SPARE_CALLS * baseline.times))
     while spare > baseline.times and not fits_budget(architecture, replace(baseline, times=spare)):
         spare //= 2
     return max(baseline.times, spare)

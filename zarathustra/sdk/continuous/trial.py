@@ -46,6 +46,11 @@ class TorchTrial:
         return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
 
     @property
+    def has_varying_calls(self) -> bool:
+        """Whether the rounds differ in their number of calls, as they do if episodes end when the policy fails."""
+        return len({len(trial_round.rows) for trial_round in self.rounds}) > 1
+
+    @property
     def baseline(self) -> Baseline:
         extremes = [extreme for trial_round in self.rounds for extreme in trial_round.extremes]
         first = self.rounds[0]

@@ -18,6 +18,7 @@ from zarathustra.sdk.continuous.trial import TorchTrial
 
 ROUNDS: Final = 32
 SMALL_ROUND: Final = 128  # samples; 32 smaller rounds would miss too many rare failures
+EPISODE_CALLS: Final = 10_000  # a baseline that fails at once says little about the length of a good episode
 CALL_SECONDS: Final = 2e-4  # for passing a call between the two sandboxes
 MAX_CALLING_SECONDS: Final = 600  # operators give a model 900 seconds in all
 
@@ -46,6 +47,11 @@ def plan_scoring(
             f"{needed:,}. A model that needs more is invalid. If none can, set CALLS = {needed}. Otherwise use fewer "
             "samples."
         )
+    elif may_need_more and trial.has_varying_calls:
+        warnings.append(
+            f"The number of calls varies, and a model that needs more than {effort.times:,} in a round is invalid. "
+            "Set CALLS in your file to the most that a perfect model can need."
+        )
     settings: dict[str, float] = {"SAMPLES": samples, "CALLS": effort.times}
     if declared.get("HANDLES_NON_FINITE"):
         settings["HANDLES_NON_FINITE"] = True
@@ -57,7 +63,8 @@ def _choose_effort(architecture: Architecture, effort: Effort, trial: TorchTrial
     if not limits.fits_budget(architecture, effort):
         effort = replace(effort, rounds=MIN_ROUNDS)
     if may_need_more:
-        effort = replace(effort, times=limits.count_spare_calls(architecture, effort))
+        at_least = EPISODE_CALLS if trial.has_varying_calls else 0
+        effort = replace(effort, times=limits.count_spare_calls(architecture, effort, at_least=at_least))
     longest = replace(effort, rounds=MAX_ROUNDS)
     is_small = trial.baseline.samples < SMALL_ROUND
     is_fast = min(trial_round.seconds for trial_round in trial.rounds) < limits.SLOW_ROUND_SECONDS

@@ -78,6 +78,20 @@ def test_better_model_may_need_more_calls_and_return_more_values(tmp_path):
     assert project.submit(build_linear(0.9))[0].value == pytest.approx(0.1, rel=0.01)
 
 
+def test_baseline_that_fails_at_once_leaves_room_for_long_episodes(tmp_path):
+    source = """
+        def evaluate(model, rng):
+            state, steps = rng.uniform(0.2, 0.6, (1, 1)), 0
+            while abs(state) < 1 and steps < 1000:
+                state, steps = 2 * state + model(state), steps + 1
+            return steps
+    """
+    project = OwnedProject(tmp_path, source, build_linear(0), goal=950, best=1000, higher_is_better=True)
+
+    assert project.files.spec.python_evaluator.calls >= 1000
+    assert "Set CALLS" in " ".join(project.draft.warnings)
+
+
 def test_owners_own_loss_range_still_clips(tmp_path):
     source = "LOSS_RANGE = 2" + NON_FINITE.format(declared=False, result="error")
 

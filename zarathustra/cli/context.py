@@ -115,11 +115,11 @@ class PathType(click.Path):
 
 
 class PlainFileType(PathType):
-    """The path of a regular file. Devices and pipes are rejected, because reading them can block forever."""
+    """The path of a regular file or, with `dir_okay`, a folder. Reading a device or a pipe could block forever."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
         path = Path(os.fsdecode(super().convert(value, param, ctx)))
-        if not path.is_file():
+        if not (path.is_file() or path.is_dir()):
             self.fail(f"{str(path)!r} is not a regular file", param, ctx)
         return path
 
@@ -194,6 +194,7 @@ class AmountType(click.ParamType):
 FOLDER = PathType(file_okay=False, path_type=Path)
 NEW_FILE = PathType(dir_okay=False, path_type=Path)
 FILE = PlainFileType(exists=True, dir_okay=False)
+FILE_OR_FOLDER = PlainFileType(exists=True)
 PASSWORD_FILE = PathType(exists=True, dir_okay=False, path_type=Path)  # may be a pipe from a password manager
 ID = StrictIntRange(min=0, max=MAX_PROJECT)  # a project id
 INDEX = StrictIntRange(min=0, max=2**32 - 1)  # a submission index

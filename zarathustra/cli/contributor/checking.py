@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import click
 
-from zarathustra.cli.context import FILE, F, Steps
+from zarathustra.cli.context import FILE, FILE_OR_FOLDER, F, Steps
 from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Reader
@@ -26,7 +26,7 @@ class ModelFile:
 def model_argument(command: F) -> F:
     """Add the argument ENTRY and its options. The command receives them as `parameters`, a `ModelFile`."""
 
-    @click.argument("parameters", metavar="ENTRY", type=FILE)
+    @click.argument("parameters", metavar="ENTRY", type=FILE_OR_FOLDER)
     @click.option("--fitted-on", type=FILE, help="The table that you passed to `fit`, to check it for edited columns.")
     @click.option(
         "--force",

@@ -122,7 +122,7 @@ def submit(
     as_json: bool,
     **waiting: Any,
 ) -> None:
-    """Submit the file ENTRY to a project.
+    """Submit ENTRY, a file or the folder of `save_pretrained`, to a project.
 
     A competition on predictions accepts a table like its sample_submission.csv. An open-architecture project accepts an
     ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked against the original. Its score on the

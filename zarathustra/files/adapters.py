@@ -13,6 +13,7 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import read_metadata
 
 MODEL_NAME: Final = "base_model_name_or_path"
+HUB_NAME: Final = re.compile(r"(\w[\w.-]*/)?\w[\w.-]*")
 INITIALIZATION: Final = "init_lora_weights"
 PLAIN_INITIALIZATIONS: Final = (True, False, "gaussian", "eva", "orthogonal")  # others, such as PiSSA, change the base
 # Contributors may change these settings. Any other one may change the outputs without changing a tensor's shape.
@@ -69,6 +70,22 @@ def require_same_settings(config: bytes, base: bytes) -> None:
     """Raise Invalid if an adapter has other settings than the one that a project's base records."""
     if config and base:
         compare_settings(config, read_metadata(base).get(ADAPTER_CONFIG, "").encode())
+
+
+def require_same_model(config: bytes, base: bytes) -> None:
+    """Raise Invalid if a saved adapter names another public model than the project's, whose shapes may be the same."""
+    published = read_metadata(base).get(ADAPTER_CONFIG, "").encode() if base else b""
+    own, wanted = _find_public_name(config), _find_public_name(published)
+    if own and wanted and own.split("/")[-1].lower() != wanted.split("/")[-1].lower():  # mirrors have other owners
+        why = f"the adapter was trained on {own!a:.100}, but the project's base is {wanted!a:.100}"
+        raise Invalid(
+            Reason.BAD_SHAPE, f"{why}. If their weights are the same, correct {MODEL_NAME} in {ADAPTER_CONFIG}"
+        )
+
+
+def _find_public_name(config: bytes) -> str:
+    name = parse_object(config, max_bytes=LINKED_FILES[ADAPTER_CONFIG]).get(MODEL_NAME) if config else None
+    return name if isinstance(name, str) and HUB_NAME.fullmatch(name) and not os.path.exists(name) else ""
 
 
 def compare_settings(config: bytes, published: bytes) -> None:

@@ -17,7 +17,7 @@ from zarathustra.formats.parameters import iter_fixed_state
 COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
 MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
 ROUNDING: Final = 1e-5  # a computed buffer, such as a table of sines, differs between machines in its last bits
-OTHER_CLASS: Final = "Use the owner's class with the owner's arguments, or the module from `zarathustra.to_torch`"
+OTHER_CLASS: Final = "Use the owner's class with the owner's arguments, or the module from `zarathustra.load_module`"
 TORCH_TABLES: Final = ("_parameters", "_buffers", "_modules", "_flat_weights")
 
 

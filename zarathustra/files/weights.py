@@ -23,7 +23,12 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.adapters import describe_adapter, require_same_settings, restore_adapter_names
+from zarathustra.files.adapters import (
+    describe_adapter,
+    require_same_model,
+    require_same_settings,
+    restore_adapter_names,
+)
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
 from zarathustra.files.reading import describe_content, read_file
@@ -109,6 +114,7 @@ def _decode_state(architecture: Architecture, base: bytes, content: bytes, read_
         return content
     found, adapter_config = _decode_checkpoint(list(architecture.tensors), content, read_part)
     require_same_settings(adapter_config, base)
+    require_same_model(adapter_config, base)
     return encode_state(found, architecture, base, {})
 
 

@@ -155,6 +155,20 @@ def submit(files, model):
     return encode_weights(model, parse_architecture(files.architecture), files.base)
 
 
+def test_adapter_for_another_public_model_is_refused(adapted, tmp_path):
+    def describe(name):
+        return json.dumps(SETTINGS | {"base_model_name_or_path": name})
+
+    files = convert_module(build_language_model(), TOKENS, {"adapter_config.json": describe("lab/tiny-instruct")})
+    for same in ("lab/tiny-instruct", "tiny-instruct", "./download", None):
+        (tmp_path / "adapter_config.json").write_text(describe(same))
+        assert submit(files, tmp_path) == adapted.weights
+
+    (tmp_path / "adapter_config.json").write_text(describe("lab/tiny"))
+    with pytest.raises(Invalid, match="trained on 'lab/tiny'"):
+        submit(files, tmp_path)
+
+
 def test_adapter_needs_its_settings_but_may_differ_in_harmless_ones(adapted, tmp_path):
     with pytest.raises(Invalid, match=r"without its adapter_config\.json"):
         submit(adapted, tmp_path)

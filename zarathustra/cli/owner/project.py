@@ -38,7 +38,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, fetch_listing, list_projects
 
 if TYPE_CHECKING:
-    from zarathustra.formats.measures import OWN_CODE, Measure, describe_test_data
+    from zarathustra.formats.measures import Measure
     from zarathustra.sdk.projects.availability import Availability
 
 NO_VALUE: Final = "-"
@@ -287,13 +287,10 @@ async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure
     offer = availability.offer
     reward = f"up to {found.format_amount(offer.reward)} ({params.reward_rule.name})"
     is_public = measure.data_cid is not None and found.gate is None
-    public_data = "public rows: contributors can download them, and may overfit"
-    if measure.kind == OWN_CODE:
-        public_data = describe_test_data(measure)
     return {
         "status": f"{availability.state}: {availability.note}" if availability.note else availability.state,
         **({OWNER_COMMAND: availability.command} if availability.command else {}),
-        **({"test data": public_data} if is_public else {}),
+        **({"test data": _describe_public_data(measure)} if is_public else {}),
         "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
         "reward": f"none now: {offer.obstacle}" if offer.obstacle else reward,
         **_describe_goal(found, measure, can_pay=not offer.obstacle),
@@ -301,6 +298,14 @@ async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure
         "gain needed": measure.format_gain(params.min_gain, _get_champion_score(project)),
         "rounds": str(params.rounds),
     }
+
+
+def _describe_public_data(measure: "Measure") -> str:
+    from zarathustra.formats.measures import OWN_CODE, describe_test_data  # loads numpy
+
+    if measure.kind == OWN_CODE:
+        return describe_test_data(measure)
+    return "public rows: contributors can download them, and may overfit"
 
 
 def _describe_goal(found: Listing, measure: "Measure", *, can_pay: bool) -> dict[str, str]:

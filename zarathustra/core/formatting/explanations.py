@@ -8,7 +8,9 @@ from zarathustra.core.competition import TaskKind
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
-_OVERTAKEN: Final = "Since contracts 0.3.0, only one fee is lost if the champion changed after the commit."
+_OVERTAKEN: Final = (
+    "That costs only one fee if the champion changed after the commit (since contracts 0.3.0), and otherwise the bond."
+)
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
     "before you submit it."
@@ -22,7 +24,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
         ),
         Outcome.NOT_IMPROVED: f"The entry did not provably improve on the champion by the minimum gain. {_AFTER_MISS}",
         Outcome.WORSE: (
-            f"The entry is clearly worse than the champion, and the bond is lost. {_OVERTAKEN} Try an entry with "
+            f"The entry is clearly worse than the champion. {_OVERTAKEN} Try an entry with "
             "`zarathustra submission dry-run` before you submit it."
         ),
         Outcome.INVALID: (
@@ -46,7 +48,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "open. The bond comes back."
         ),
         Outcome.UNREVEALED: (
-            f"The entry was forfeited or not revealed in time, and the bond is lost. {_OVERTAKEN} After an "
+            f"The entry was forfeited or not revealed in time. {_OVERTAKEN} After an "
             "interruption, run `zarathustra submission resume` at once."
         ),
     }

@@ -115,7 +115,8 @@ async def create_project(
     shown_cost = f"up to {terms.currency.format(spare_cost)}" if spare_cost else "nothing"
     notes = describe_scoring(spec, prepared, baseline, shown_cost) | describe_terms(terms, spec, baseline, offer)
     if options.after is not None:
-        notes = {"follows": f"project {options.after}, whose champion is the baseline"} | notes
+        advice = "close it if it is still open, or both will pay for the same gain"
+        notes = {"follows": f"project {options.after}, whose champion is the baseline; {advice}"} | notes
     warnings += check_noise(spec.measure, prepared.trial, scores, terms) + _check_network(folder, spec, network)
     return ContinuousDraft(float(prepared.trial.means.mean()), spec.measure.to_value(baseline), notes, warnings)
 

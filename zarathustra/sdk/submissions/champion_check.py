@@ -27,7 +27,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 LOSES_BOND: Final = (Outcome.WORSE, Outcome.INVALID)
 OVERRIDE: Final = "To submit anyway, pass --force (force=True in Python)"
 PREDICTIONS: Final = {
-    Outcome.IMPROVED: "your model beats it too",
+    Outcome.IMPROVED: "your model beats the current champion",
     Outcome.NOT_IMPROVED: "your model will probably miss, which costs at most the fee",
 }
 
@@ -88,9 +88,20 @@ class ChampionCheck:
             self.notify(Notice("new champion", news, {"new_champion": champion}))
             if not self.force:
                 await self._require_safe(project_id, record, model, cid)
-        elif not seen and await self._has_goal(project_id):
-            why = "This machine has not seen the champion, and a clearly worse model loses its bond."
-            self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
+        elif await self._has_goal(project_id):
+            # The weights may come from another machine, and so be older than every champion that this one has seen.
+            if not self.force and (record.find_dry_run(cid) or await self._may_score(project_id)):
+                await self._require_safe(project_id, record, model, cid)
+            elif not seen:
+                why = "This machine has not seen the champion, and a clearly worse model loses its bond."
+                self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
+
+    async def _may_score(self, project_id: ProjectId) -> bool:
+        try:
+            await validate_may_score(self.reader, project_id)
+        except Invalid:
+            return False
+        return True
 
     async def _require_safe(self, project_id: ProjectId, record: ChampionRecord, model: bytes, cid: Cid) -> None:
         try:

@@ -90,7 +90,18 @@ async def test_after_training_only_a_model_that_would_lose_its_bond_is_stopped(n
         await notebook.submit(FAIR)
     assert await notebook.count_bonds() == 0
     await notebook.submit(BEST)
-    assert "beats it too" in notebook.output
+    assert "beats the current champion" in notebook.output
+
+
+async def test_old_weights_are_checked_on_a_machine_that_has_seen_only_the_new_champion(notebook):
+    await notebook.add_rival()
+    notebook.lose_machine()
+    shutil.rmtree(notebook.folder)
+    await notebook.pull()
+    generate_data(notebook.folder, 8)
+    with pytest.raises(Invalid, match="WORSE in a dry run"):
+        await notebook.submit(FAIR)
+    assert await notebook.count_bonds() == 0
 
 
 async def test_without_consent_a_project_with_a_goal_needs_a_dry_run_or_force(notebook):

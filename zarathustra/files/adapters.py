@@ -13,7 +13,7 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import read_metadata
 
 MODEL_NAME: Final = "base_model_name_or_path"
-HUB_NAME: Final = re.compile(r"(\w[\w.-]*/)?\w[\w.-]*")
+HUB_NAME: Final = re.compile(r"(\w[\w.-]*/)?\w[\w.-]*", re.ASCII)
 INITIALIZATION: Final = "init_lora_weights"
 PLAIN_INITIALIZATIONS: Final = (True, False, "gaussian", "eva", "orthogonal")  # others, such as PiSSA, change the base
 # Contributors may change these settings. Any other one may change the outputs without changing a tensor's shape.

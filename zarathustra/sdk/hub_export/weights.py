@@ -1,7 +1,6 @@
 """Converts a champion to the files that its library loads, without torch or peft."""
 
 import json
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -12,7 +11,7 @@ from safetensors.numpy import save
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.adapters import MODEL_NAME, require_same_settings, to_saved_name
+from zarathustra.files.adapters import HUB_NAME, MODEL_NAME, require_same_settings, to_saved_name
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
 from zarathustra.formats.module_state import ATTRIBUTE, StateTensor
 from zarathustra.formats.parameters import iter_fixed_state, parse_trained
@@ -21,7 +20,7 @@ from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING
 
-HUB_ID: Final = re.compile(r"\w[\w.-]*(/\w[\w.-]*)?", re.ASCII)
+FROZEN: Final = "frozen.safetensors"
 
 
 @dataclass(frozen=True)
@@ -64,18 +63,27 @@ def _convert_adapter(artefacts: Artefacts, config: bytes) -> ModelFiles:
     require_same_settings(config, artefacts.base)
     settings = parse_object(config, max_bytes=LINKED_FILES[ADAPTER_CONFIG]) | {"inference_mode": True}
     tensors = {to_saved_name(name): values for name, values in _read_trained(artefacts).items()}
+    frozen = {}
     for tensor, values in iter_fixed_state(artefacts.spec.fixed_architecture, artefacts.base):
+        if tensor.role != ATTRIBUTE:
+            frozen[tensor.name] = _restore(tensor, values)
         # peft renames only an adapter's own tensors, of which some may be frozen.
         tensors |= {
             to_saved_name(name): _restore(tensor, values) for name in tensor.names if to_saved_name(name) != name
         }
     base_model = settings.get(MODEL_NAME)
     return ModelFiles(
-        {"adapter_model.safetensors": _encode(tensors), ADAPTER_CONFIG: json.dumps(settings, indent=2).encode()},
+        {
+            "adapter_model.safetensors": _encode(tensors),
+            FROZEN: _encode(frozen),
+            ADAPTER_CONFIG: json.dumps(settings, indent=2).encode(),
+        },
         library="peft",
-        code="model = peft.PeftModel.from_pretrained(base_model, folder)",
-        note="The score holds for the base weights that the owner published. Nobody has compared them with the Hub's.",
-        base_model=base_model if isinstance(base_model, str) and HUB_ID.fullmatch(base_model) else "",
+        code="model = peft.PeftModel.from_pretrained(base_model, folder)\n"
+        f'model.load_state_dict(safetensors.torch.load_file(f"{{folder}}/{FROZEN}"), strict=False)',
+        note=f"The score holds for the base weights in `{FROZEN}`. They can differ from the Hub's, for example if the "
+        "owner's model has a layer that the checkpoint lacks, so do not leave out the second line.",
+        base_model=base_model if isinstance(base_model, str) and HUB_NAME.fullmatch(base_model) else "",
     )
 
 

@@ -57,7 +57,9 @@ def test_peft_loads_the_adapter_with_its_frozen_tensors(tmp_path):
     next(tensor for name, tensor in owners.named_parameters() if "lora_A" in name).requires_grad_(False)
     exported = export(tmp_path, owners, "model(rng.integers(20, size=(128, 4))).logits")
 
-    exec(exported.code, names := {"peft": peft, "base_model": base, "folder": tmp_path / "hub"})  # noqa: S102
+    torch.nn.init.normal_(base.model.norm.weight)  # as for a layer that the base's checkpoint lacks
+    names = {"peft": peft, "safetensors": safetensors, "base_model": base, "folder": tmp_path / "hub"}
+    exec(exported.code, names)  # noqa: S102
 
     tokens = torch.randint(20, (2, 4))
     torch.testing.assert_close(names["model"](tokens).logits, owners(tokens).logits)

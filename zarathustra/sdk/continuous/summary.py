@@ -50,7 +50,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
         first_step = describe_next_step(measure, baseline, terms, terms.currency)
         notes = {
             "reward": f"{reward} for the whole way to the goal; {first_step}",
-            "beyond it": f"gains past the goal are paid too, so you may spend the whole pool of {show(terms.pool)}",
+            "beyond it": f"gains past the goal are paid too: up to {reward} for a win, and {show(terms.pool)} in all",
             "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
         }
     return {

@@ -100,8 +100,8 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "gas_cap": "The project's gate or token makes the call need more gas than a keeper pays. Anyone else can send it.",
     "no_effect": "The call succeeded in simulation but not on chain. Someone else was first, or a gate or token "
     "misbehaves.",
-    "bad_ticket": "The ticket file is malformed, already exists, or belongs to another account or network. See the "
-    "message.",
+    "bad_ticket": "The ticket file is missing or malformed, already exists, or belongs to another account or network. "
+    "See the message.",
     "bad_receipt": "The file is not a receipt, or has been modified.",
     "deep_fork": "The chain forked below a finalized block. The service halts, and an operator must investigate.",
     "wrong_deployment": "The contracts on chain do not match the deployment file. Get the file again from a source "

@@ -87,6 +87,7 @@ class ChampionCheck:
             news = f"submission {champion} has become the champion since you started"
             self.notify(Notice("new champion", news, {"new_champion": champion}))
             if not self.force:
+                _require_no_lost_bond(attempts, champion)
                 await self._require_safe(project_id, record, model, cid)
         elif await self._has_goal(project_id):
             # The weights may come from another machine, and so be older than every champion that this one has seen.
@@ -127,6 +128,14 @@ class ChampionCheck:
 
     async def _has_goal(self, project_id: ProjectId) -> bool:
         return has_goal((await fetch_spec(self.reader, project_id, "evaluator")).get_file("evaluator"))
+
+
+def _require_no_lost_bond(attempts: Attempts, champion: SubmissionIndex) -> None:
+    """Raise Invalid if operators have already found this model clearly worse than the current champion."""
+    for index, stored in attempts.finished.items():
+        if index > champion and stored.outcome is Outcome.WORSE:
+            why = f"this model was WORSE than the same champion as submission {index}, and would lose its bond"
+            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {OVERRIDE}")
 
 
 def _was_overtaken(attempts: Attempts, champion: SubmissionIndex) -> bool:

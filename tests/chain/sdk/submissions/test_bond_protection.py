@@ -116,10 +116,13 @@ async def test_without_consent_a_project_with_a_goal_needs_a_dry_run_or_force(no
 
 
 @pytest.mark.parametrize("notebook", [None], indirect=True)
-async def test_without_consent_an_older_project_only_warns(notebook):
+async def test_without_consent_an_older_project_only_warns_until_the_verdict_is_known(notebook):
     await notebook.add_rival()
     await notebook.submit(FAIR, score=never_score)
     assert "dry-run 1" in notebook.output
+    await notebook.market.certify(Verdict(challenger_score=-5_000_000, gain_lower_bound=-5_000_000))
+    with pytest.raises(Invalid, match="was WORSE than the same champion"):
+        await notebook.submit(FAIR, score=never_score)
 
 
 async def test_unpaid_ticket_is_checked_again_when_it_is_resumed(notebook):

@@ -9,7 +9,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
 _OVERTAKEN: Final = (
-    "That costs only one fee if the champion changed after the commit (since contracts 0.3.0), and otherwise the bond."
+    "The bond is lost, unless the champion changed after the commit: then only one fee is (since contracts 0.3.0)."
 )
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "

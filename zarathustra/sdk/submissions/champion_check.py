@@ -93,8 +93,8 @@ class ChampionCheck:
             # The weights may come from another machine, and so be older than every champion that this one has seen.
             if not self.force and (record.find_dry_run(cid) or await self._may_score(project_id)):
                 await self._require_safe(project_id, record, model, cid)
-            elif not seen:
-                why = "This machine has not seen the champion, and a clearly worse model loses its bond."
+            else:
+                why = "This model was not tried against the champion, and a clearly worse one loses its bond."
                 self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
 
     async def _may_score(self, project_id: ProjectId) -> bool:

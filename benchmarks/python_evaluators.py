@@ -84,7 +84,7 @@ def iter_sources(scratch: Path) -> Iterator[Path]:
     """Yield the examples' folders, and a copy of the pendulum's with longer episodes."""
     yield from (EXAMPLES / name for name in ("burgers", "decoder", "pendulum"))
     file = shutil.copytree(EXAMPLES / "pendulum", scratch / "pendulum-500") / "evaluator.py"
-    file.write_text(file.read_text() + "STEPS = 500\n")
+    file.write_text(file.read_text() + "STEPS = CALLS = 500\n")
     yield file.parent
 
 

@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 Array = NDArray[np.float64]
 
 EPISODES, STEPS, STEP_SECONDS = 128, 100, 0.05
+CALLS = STEPS  # every policy needs as many, so no spare calls are paid for
 GRAVITY, FRICTION = 9.81, 0.1
 
 

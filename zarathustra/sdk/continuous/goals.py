@@ -68,9 +68,7 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
     if goal is None or not isfinite(goal):
         raise Invalid(Reason.BAD_TERMS, f"the goal must be a finite number, not {goal}")
     _require_improvement(baseline, objective, goal)
-    if objective.is_higher_better is None and SCORE_NAMES.search(objective.name):  # a goal of 0.99 for a percentage
-        why = f"the goal of {goal:g} is below your module's {objective.name} of {baseline.mean:g}"
-        raise Invalid(Reason.BAD_SETTING, f"{why}, which sounds like a score: check its unit, and {CHOOSE_DIRECTION}")
+    _require_direction(baseline, objective, goal)
     best = _find_limit(baseline, objective.sign, goal) if objective.best is None else objective.best
     if best is None:
         linear = (
@@ -104,12 +102,22 @@ def _require_improvement(baseline: Baseline, objective: Objective, goal: float) 
     direction, opposite = ("higher", "lower") if objective.is_higher_better else ("lower", "higher")
     why = (
         f"the goal of {goal:g} is no better than your module's {objective.name} of {baseline.mean:g}, since "
-        f"{direction} is better. Choose a {direction} goal"
+        f"{direction} is better. Check its unit, or choose a {direction} goal"
     )
     if objective.limit is None:
         option = f"higher_is_better={not objective.is_higher_better} (--{opposite}-is-better)"
         why += f". If {opposite} is better, pass {option}"
     raise Invalid(Reason.BAD_TERMS, why)
+
+
+def _require_direction(baseline: Baseline, objective: Objective, goal: float) -> None:
+    """Raise Invalid if a lower goal may be a mistake of units, such as 0.99 for a percentage, and so proves nothing."""
+    may_be_percentage = (
+        objective.best is None and 10 < baseline.mean < 100 * goal <= 100 and baseline.extremes[1] <= 100
+    )
+    if objective.is_higher_better is None and (may_be_percentage or SCORE_NAMES.search(objective.name)):
+        why = f"the goal of {goal:g} is below your module's {objective.name} of {baseline.mean:g}"
+        raise Invalid(Reason.BAD_SETTING, f"{why}, which could be a score: check its unit, and {CHOOSE_DIRECTION}")
 
 
 def _require_room(baseline: Baseline, objective: Objective, goal: float, best: float) -> None:

@@ -46,9 +46,9 @@ class TorchTrial:
         return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
 
     @property
-    def has_varying_calls(self) -> bool:
-        """Whether the rounds differ in their number of calls, as they do if episodes end when the policy fails."""
-        return len({len(trial_round.rows) for trial_round in self.rounds}) > 1
+    def is_stepwise(self) -> bool:
+        """Whether a round has several calls or a single sample, like an episode that a better model may prolong."""
+        return any(len(trial_round.rows) > 1 or trial_round.rows[0] == 1 for trial_round in self.rounds)
 
     @property
     def baseline(self) -> Baseline:

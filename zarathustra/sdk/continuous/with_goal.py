@@ -47,9 +47,9 @@ def plan_scoring(
             f"{needed:,}. A model that needs more is invalid. If none can, set CALLS = {needed}. Otherwise use fewer "
             "samples."
         )
-    elif may_need_more and trial.has_varying_calls:
+    elif may_need_more and trial.is_stepwise:
         warnings.append(
-            f"The number of calls varies, and a model that needs more than {effort.times:,} in a round is invalid. "
+            f"A model that needs more than {effort.times:,} calls in a round is invalid. "
             "Set CALLS in your file to the most that a perfect model can need."
         )
     settings: dict[str, float] = {"SAMPLES": samples, "CALLS": effort.times}
@@ -63,7 +63,7 @@ def _choose_effort(architecture: Architecture, effort: Effort, trial: TorchTrial
     if not limits.fits_budget(architecture, effort):
         effort = replace(effort, rounds=MIN_ROUNDS)
     if may_need_more:
-        at_least = EPISODE_CALLS if trial.has_varying_calls else 0
+        at_least = EPISODE_CALLS if trial.is_stepwise else 0
         effort = replace(effort, times=limits.count_spare_calls(architecture, effort, at_least=at_least))
     longest = replace(effort, rounds=MAX_ROUNDS)
     is_small = trial.baseline.samples < SMALL_ROUND

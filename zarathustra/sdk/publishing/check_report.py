@@ -318,7 +318,8 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
         "untrained": ", ".join(untrained),
     }
     if tried.paid_for_nothing:
-        rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
+        advice = f"train the baseline first, and check that {'lower' if measure.factor < 0 else 'higher'} is better"
+        rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: {advice}"
     if tried.warnings:
         rows["caution"] = " ".join(tried.warnings)
     return rows | _describe_advice(tried.advice, measure, tried.baseline_score)

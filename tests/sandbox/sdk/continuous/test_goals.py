@@ -81,7 +81,7 @@ def test_better_model_may_need_more_calls_and_return_more_values(tmp_path):
 def test_baseline_that_fails_at_once_leaves_room_for_long_episodes(tmp_path):
     source = """
         def evaluate(model, rng):
-            state, steps = rng.uniform(0.2, 0.6, (1, 1)), 0
+            state, steps = rng.uniform(0.3, 0.4, (1, 1)), 0
             while abs(state) < 1 and steps < 1000:
                 state, steps = 2 * state + model(state), steps + 1
             return steps

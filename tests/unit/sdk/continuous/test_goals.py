@@ -56,9 +56,11 @@ def test_unsuitable_goal_is_refused(goal, cause):
         choose(NORMAL**2, goal=goal, stated_best=0)
 
 
-def test_lower_goal_for_a_metric_that_is_named_like_a_score_needs_a_direction():
+def test_lower_goal_for_a_metric_that_looks_like_a_score_needs_a_direction():
     with pytest.raises(Invalid, match="check its unit"):
-        choose(100 * HITS, "Accuracy", goal=0.99)
+        choose(100 * HITS, goal=0.99)
+    with pytest.raises(Invalid, match="check its unit"):
+        choose(HITS, "Accuracy", goal=0.01)
 
     assert choose(NORMAL**2, "Brier score", goal=0.1, is_higher_better=False)[0].scale > 0
 

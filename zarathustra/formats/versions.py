@@ -27,7 +27,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import ARCHITECTURE_4, FLOAT32, MODULE_FORMATS, OPEN_FORMATS
+from zarathustra.formats.architecture import ARCHITECTURE_4, ARCHITECTURE_5, FLOAT32, OPEN_FORMATS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import parse_object
 
@@ -42,9 +42,10 @@ EVALUATOR_7: Final = "evaluator/7"
 # operators enable them only after the whole network has upgraded.
 OPT_IN_JSON_FORMATS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
 OPT_IN_EVALUATORS: Final = (*OPT_IN_JSON_FORMATS, EVALUATOR_7)
-OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS, *MODULE_FORMATS)  # `float32` covers both sizes
 # The formats up to release 0.7.0. If a service or its evaluator lacks any other, the operator gives no verdict.
-EARLY_FORMATS: Final = (*OPT_IN_JSON_FORMATS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)
+EARLY_FORMATS: Final = (*OPT_IN_JSON_FORMATS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)  # `float32` covers both sizes
+# In the order of their releases, so that an upgraded network has the same list as a new one.
+OPT_IN_FORMATS: Final = (*EARLY_FORMATS, EVALUATOR_7, ARCHITECTURE_5)
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_JSON_FORMATS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
 ALTERNATIVES: Final = {

@@ -85,8 +85,7 @@ def test_upgrade_reports_exactly_what_it_changes_and_keeps_own_settings(old):
     assert all(old.read(name) == text for name, text in read_templates(TEMPLATES).items())
     assert f"RUNTIME_IMAGE='registry.test:5000/ml:{VERSION}' # mirrored\n" in old.read(".env")
     assert old.read(".env").startswith(OWN_LINES)
-    formats = [*RELEASE_0_6.formats[1:], *(name for name in OPT_IN_FORMATS if name not in RELEASE_0_6.formats)]
-    assert old.read("operator.env") == f"{OWN_LINES}FORMATS='{','.join(formats)}'\n"
+    assert old.read("operator.env") == f"{OWN_LINES}FORMATS='{','.join(OPT_IN_FORMATS[1:])}'\n"
     assert (old.path / "operator.env").stat().st_mode & 0o777 == 0o600
     assert "up to date" in run("upgrade lab")
 

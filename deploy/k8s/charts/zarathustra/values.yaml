@@ -1,6 +1,6 @@
 # The services of one operator are the default. `values-operator.yaml` says what you must add, `values-website.yaml`
 # runs a network's portal and relayer, and `values-testnet.yaml` starts a whole network.
-# Every value is checked: `helm template` names all that is missing or contradictory at once.
+# `helm template` names all missing or contradictory values at once. Kubernetes checks its own, such as resources.
 
 # ---- images
 

@@ -12,7 +12,7 @@ RANDOM = "q7Zr" * 9
     [
         f'CONFIG = {{"inputs": 2, "tracker": "{"0123456789abcdef" * 2}"}}',
         'DB_PASSWORD: str = "swordfish"',
-        "os.environ['API_KEY'] = 'swordfish'",
+        "settings['API_KEY'] = 'swordfish'",
         "# password: swordfish",
         f"# my token {RANDOM}",
         f'    login(key="{RANDOM}")',
@@ -32,7 +32,7 @@ def test_secret_is_reported_by_its_line_and_not_quoted(line):
     [
         "self.key = nn.Linear(64, 64)  # the key projection",
         'pad_token, key = "<pad>", "layers.0.self_attention.weight"',
-        'password = os.environ["PASSWORD"]',
+        'password = settings["PASSWORD"]',
         "PI = 3.14159265358979323846264338327950288419",
         f'from_pretrained(name, revision="{"ab12" * 10}")',
     ],

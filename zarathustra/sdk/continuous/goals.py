@@ -68,7 +68,7 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
     if goal is None or not isfinite(goal):
         raise Invalid(Reason.BAD_TERMS, f"the goal must be a finite number, not {goal}")
     _require_improvement(baseline, objective, goal)
-    _require_direction(baseline, objective, goal)
+    warnings = _check_direction(baseline, objective, goal)
     best = _find_limit(baseline, objective.sign, goal) if objective.best is None else objective.best
     if best is None:
         linear = (
@@ -76,9 +76,8 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
             "late progress earns little. To pay for every halving of the error, set `best` (--best) to a perfect "
             "model's value, such as 0 for a squared error."
         )
-        return ScoreScale(objective.name, goal, 1 / (baseline.mean - goal), goal), [linear]
+        return ScoreScale(objective.name, goal, 1 / (baseline.mean - goal), goal), [*warnings, linear]
     _require_room(baseline, objective, goal, best)
-    warnings = []
     if goal == best:
         goal = suggest_goal(baseline, best, batch_rounds)
         warnings.append(
@@ -110,14 +109,17 @@ def _require_improvement(baseline: Baseline, objective: Objective, goal: float) 
     raise Invalid(Reason.BAD_TERMS, why)
 
 
-def _require_direction(baseline: Baseline, objective: Objective, goal: float) -> None:
-    """Raise Invalid if a lower goal may be a mistake of units, such as 0.99 for a percentage, and so proves nothing."""
-    may_be_percentage = (
-        objective.best is None and 10 < baseline.mean < 100 * goal <= 100 and baseline.extremes[1] <= 100
-    )
-    if objective.is_higher_better is None and (may_be_percentage or SCORE_NAMES.search(objective.name)):
-        why = f"the goal of {goal:g} is below your module's {objective.name} of {baseline.mean:g}"
-        raise Invalid(Reason.BAD_SETTING, f"{why}, which could be a score: check its unit, and {CHOOSE_DIRECTION}")
+def _check_direction(baseline: Baseline, objective: Objective, goal: float) -> list[str]:
+    """Warn if only the goal says that lower is better, since its unit may be wrong, as with 0.99 for a percentage.
+
+    Raises Invalid(BAD_SETTING) if the metric's name says the opposite.
+    """
+    if objective.is_higher_better is not None:
+        return []
+    change = f"for lowering the {objective.name} from {baseline.mean:g} to {goal:g}"
+    if SCORE_NAMES.search(objective.name):
+        raise Invalid(Reason.BAD_SETTING, f"this goal would pay {change}: check its unit, and {CHOOSE_DIRECTION}")
+    return [] if objective.best == 0 else [f"You stated no direction, so you will pay {change}: {CHOOSE_DIRECTION}."]
 
 
 def _require_room(baseline: Baseline, objective: Objective, goal: float, best: float) -> None:

@@ -35,6 +35,8 @@ def describe_scoring(
         notes["spare calls"] = (
             f"your module needs {needed:,}; the others add {spare_cost} to the fee (CALLS sets the limit)"
         )
+    if measure.goal is not None and prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
+        notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
     return {**notes, "training": f"contributors get {data}"}
 

@@ -30,7 +30,7 @@ def choose(values, name="value", **statements):
 
 @pytest.mark.parametrize(
     ("values", "is_higher_better", "goal", "best"),
-    [(NORMAL**2, None, 0.01, 0), (-(NORMAL**2), True, -0.01, 0), (HITS, True, 0.99, 1), (-HITS, False, -0.99, -1)],
+    [(NORMAL**2, False, 0.01, 0), (-(NORMAL**2), True, -0.01, 0), (HITS, True, 0.99, 1), (-HITS, False, -0.99, -1)],
 )
 def test_limit_that_the_baseline_touches_is_the_best_value(values, is_higher_better, goal, best):
     scale, warnings = choose(values, goal=goal, is_higher_better=is_higher_better)
@@ -56,9 +56,9 @@ def test_unsuitable_goal_is_refused(goal, cause):
         choose(NORMAL**2, goal=goal, stated_best=0)
 
 
-def test_lower_goal_for_a_metric_that_looks_like_a_score_needs_a_direction():
-    with pytest.raises(Invalid, match="check its unit"):
-        choose(100 * HITS, goal=0.99)
+def test_lower_goal_alone_does_not_settle_the_direction():
+    assert "no direction" in choose(100 * HITS, goal=0.99)[1]
+    assert "no direction" in choose(100 * HITS, goal=1, stated_best=1)[1]
     with pytest.raises(Invalid, match="check its unit"):
         choose(HITS, "Accuracy", goal=0.01)
 

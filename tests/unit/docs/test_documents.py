@@ -50,6 +50,7 @@ EXAMPLES = frozenset(
         "data.safetensors",
         "model.safetensors",
         "base.safetensors",
+        "frozen.safetensors",
         "sample.safetensors",
         "champion.safetensors",
         "adapter_model.safetensors",

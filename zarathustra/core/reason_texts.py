@@ -39,7 +39,7 @@ SUMMARIES: Final[Mapping[str, str]] = {
 EXPLANATIONS: Final[Mapping[str, str]] = {
     "too_expensive": (
         "Parameters, FLOPs, activations or total work exceed the limit, or a Python evaluator needs more calls or "
-        "samples for this model than its CALLS and SAMPLES allow."
+        "samples for this entry than its CALLS and SAMPLES allow."
     ),
     "relayer_failed": "The relayer is down or busy. Try again later. An entrant who has ETH can submit with --pay.",
     "relayer_declined": (

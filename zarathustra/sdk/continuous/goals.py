@@ -124,8 +124,8 @@ def _check_direction(baseline: Baseline, objective: Objective, goal: float) -> l
 
 def _require_room(baseline: Baseline, objective: Objective, goal: float, best: float) -> None:
     if objective.sign * goal < objective.sign * best:
-        why = f"the goal of {goal:g} is beyond the best possible {objective.name}, {best:g}: check `goal` and `best`"
-        raise Invalid(Reason.BAD_TERMS, why)
+        why = f"the goal of {goal:g} is beyond the best possible {objective.name}, {best:g}"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: check `goal`, `best`, and whether higher or lower is better")
     if abs(baseline.mean - goal) < MIN_IMPROVEMENT * abs(baseline.mean - best):
         raise Invalid(
             Reason.BAD_TERMS,

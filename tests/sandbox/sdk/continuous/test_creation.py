@@ -16,7 +16,7 @@ from zarathustra.core.promotion import LEVEL, compute_gain, mean_score
 from zarathustra.files.weights import encode_weights
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.continuous import creation
+from zarathustra.sdk.continuous import conversion
 from zarathustra.sdk.publishing.folders import load_project
 
 SQUARED_ERROR = """
@@ -214,8 +214,8 @@ def test_unusable_evaluator_is_refused_before_anything_is_written(create, tmp_pa
 
 
 def test_conversion_that_changes_the_score_is_refused(create, monkeypatch):
-    convert = creation.convert_module
-    monkeypatch.setattr(creation, "convert_module", lambda _module, example: convert(build_line(0.001), example))
+    convert = conversion.convert_module
+    monkeypatch.setattr(conversion, "convert_module", lambda _module, *rest: convert(build_line(0.001), *rest))
     with pytest.raises(zarathustra.Invalid, match="in torch, but operators would find"):
         create(SQUARED_ERROR)
 

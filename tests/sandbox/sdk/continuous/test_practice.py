@@ -1,6 +1,6 @@
 """Tests training against an owner's evaluator, and that its code leaves the sandbox only with consent."""
 
-from types import SimpleNamespace
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -11,6 +11,7 @@ from zarathustra.converters.modules import convert_module
 from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.scoring.owner_code import local
 from zarathustra.scoring.practice import OwnerJudge
+from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.wrapper import Wrapper, write_evaluator
 from zarathustra.sdk.training.module_folder import encode_sample
 
@@ -61,7 +62,7 @@ def test_estimated_gradient_includes_a_simulators_feedback(folder, result, steps
 
 def wrap(body, **settings):
     """Return the published evaluator of a project whose goal is a loss of 0.001."""
-    own = SimpleNamespace(source=f"import numpy as np\ndef evaluate(model, rng):\n    {body}")
+    own = OwnFile(Path("evaluator.py"), f"import numpy as np\ndef evaluate(model, rng):\n    {body}")
     return write_evaluator(own, Wrapper(ScoreScale("loss", 0.0, 1000.0, 0.001), {"SAMPLES": 1024, **settings}))
 
 

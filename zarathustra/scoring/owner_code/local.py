@@ -105,7 +105,7 @@ class LocalEvaluator:
 
         job = self._job
         if job.loss_range is None:
-            job = replace(job, source=job.source + SAMPLE_LOSSES)
+            job = replace(job, source=job.source + SAMPLE_LOSSES, calls=job.calls + 2)  # for sending the losses
         scored = self._run(job, key, call)
         if messages:
             return _parse_losses(messages[-1])

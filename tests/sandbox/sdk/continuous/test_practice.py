@@ -74,6 +74,12 @@ def test_losses_of_any_size_and_number_arrive_exactly(folder, is_trusted):
     assert evaluator.compute_losses(bytes(16), None).tolist() == [1000 * value for value in values]
 
 
+def test_evaluator_may_use_all_of_its_calls_in_training(folder):
+    source = wrap("return [model(np.ones((1, 1))).item() for _ in range(100)]", CALLS=100)
+    evaluator = local.LocalEvaluator(zarathustra.load_module(folder).architecture, source, is_trusted=False)
+    assert evaluator.compute_losses(bytes(16), lambda x: [x]).tolist() == [1000] * 100
+
+
 def test_diverged_rows_leave_the_gradient_of_the_others_if_the_evaluator_handles_them(folder):
     body = "x = np.resize([1, 1, 1, np.inf], (1024, 1)); return np.minimum((2 - model(x)) ** 2, 9)"
     module = zarathustra.load_module(folder)

@@ -6,6 +6,7 @@ import yaml
 from devnet.testnet import PUBLIC_NETWORK
 from tests.kit.helm import TESTNET, HelmError, find, list_pods, render
 from zarathustra.core.ssrf import PRIVATE_RANGES
+from zarathustra.formats.engines import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
 
 FORMATS_0_5 = "evaluator/2,evaluator/3,evaluator/4,evaluator/5,float32,architecture/2,architecture/3"
@@ -61,6 +62,11 @@ def test_every_registered_operator_runs_once(render_with, count, entries):
 def test_operators_that_could_not_work_are_rejected(render_with, entries, expected):
     with pytest.raises(HelmError, match=expected):
         render_with(f"operators: {{{entries}}}")
+
+
+def test_misspelt_engine_is_rejected_with_the_names_of_all_engines(render_with):
+    with pytest.raises(HelmError, match=f"float32_large is not one of {', '.join(ENGINES)}"):
+        render_with("engines: [float32, float32_large]")
 
 
 @pytest.mark.parametrize(

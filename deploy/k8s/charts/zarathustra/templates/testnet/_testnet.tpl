@@ -90,9 +90,15 @@ continued to `testnet.operators`. No Secret gets a second entry, because two val
 {{- toJson $operators -}}
 {{- end }}
 
-{{- /* Operators with which a test network would have no quorum, or pods that wait for a Secret forever. */ -}}
+{{- /* Unknown engines, and operators that would leave a test network without a quorum or a pod without its Secret. */ -}}
 {{- define "zarathustra.wrongTestnet" -}}
 {{- if .Values.testnet.enabled }}
+  {{- $engines := list "cpu" "cuda" "exact" "exact-large" "float32" "float32-large" }}
+  {{- range .Values.engines }}
+    {{- if not (has . $engines) }}
+      - engines: {{ . }} is not one of {{ join ", " $engines }}
+    {{- end }}
+  {{- end }}
   {{- $count := int .Values.testnet.operators }}
   {{- $running := dict }}
   {{- range $name, $own := include "zarathustra.operators" . | fromJson }}

@@ -53,7 +53,7 @@ class Measure:
     set whose CID is `data_cid` and whose row count is `rows`. `test_rows` is the size of the hidden test set, if the
     project has one.
 
-    `name` is the familiar name of the metric, such as RMSE. Only without a goal, its value is
+    `name` is the familiar name of the metric, such as RMSE. In a project without a goal, its value is
     `offset` + score / 1,000,000 × `factor`.
 
     `goal` is the value that earns the whole reward, or None if the project has no goal. With a goal, the value is

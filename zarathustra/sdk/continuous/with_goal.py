@@ -44,8 +44,8 @@ def plan_scoring(
     if may_need_more and effort.times < limits.SPARE_CALLS * needed:
         warnings.append(
             f"The operators' budget limits the calls in a round to {effort.times:,}, of which your module needs "
-            f"{needed:,}. A model that needs more is invalid. If none can, set CALLS = {needed}. Otherwise use fewer "
-            "samples."
+            f"{needed:,}. A model that needs more is invalid. If every model needs the same number, "
+            f"set CALLS = {needed}. Otherwise use fewer samples."
         )
     elif may_need_more and trial.is_stepwise:
         warnings.append(

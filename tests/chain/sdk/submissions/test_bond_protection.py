@@ -18,6 +18,7 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, save_or_reuse_ticket
 from zarathustra.sdk.submissions.flow import commit_model, enter, resume_submission
 from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.sdk.submissions.sponsored import prepare_entry
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.store.unixfs import compute_cid
@@ -102,6 +103,22 @@ async def test_old_weights_are_checked_on_a_machine_that_has_seen_only_the_new_c
     with pytest.raises(Invalid, match="WORSE in a dry run"):
         await notebook.submit(FAIR)
     assert await notebook.count_bonds() == 0
+
+
+async def test_without_consent_a_new_machine_warns_that_the_model_is_unchecked(notebook):
+    await notebook.add_rival()
+    notebook.lose_machine()
+    await notebook.submit(FAIR, score=never_score)
+    assert "was not tried against the champion" in notebook.output
+
+
+async def test_sponsored_entry_that_would_lose_its_bond_needs_force(notebook):
+    generate_data(notebook.folder, 8)
+    await notebook.add_rival()
+    with pytest.raises(Invalid, match="WORSE in a dry run"):
+        await prepare_entry(notebook.client, notebook.tickets, 1, FAIR)
+    ticket = await prepare_entry(notebook.client, notebook.tickets, 1, FAIR, force=True)
+    assert ticket.parameters_cid == compute_cid(FAIR)
 
 
 async def test_without_consent_a_project_with_a_goal_needs_a_dry_run_or_force(notebook):

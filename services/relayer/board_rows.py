@@ -13,7 +13,9 @@ from services.relayer.tables.leaderboards import Upload
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import Address, ProjectId
 
-SPARE_FILES: Final = 2  # of an account's latest predictions, whose entries may still be on their way
+# Predictions arrive before their entry, and an account can have several entries on their way.
+SPARE_FILES: Final = 2  # an account's latest predictions are always kept
+GRACE_SECONDS: Final = 3_600  # all others are kept for this long; the daily limit on uploads bounds their number
 # Reading every invited account's choice in every block would cost too many RPC calls.
 ACTIVE_BLOCKS: Final = 25  # after an account's request, its choice is read in each of these
 ROUND_BLOCKS: Final = 300  # all others are read once in this many, and at each new phase
@@ -84,7 +86,8 @@ class BoardRows:
         needed = {file for one, file in links.items() if stored.get(one) or one in (chosen or ())}
         needed.add(self._tables.leaderboards.find_file_hash(*key))
         for row in uploads[:-SPARE_FILES]:
-            if row.signature and row.file_hash not in needed:
+            is_recent = self._context.now < row.time + GRACE_SECONDS
+            if row.signature and row.file_hash not in needed and not is_recent:
                 self._database.delete_file(project_id, name_predictions(account, row.file_hash))
                 self._tables.leaderboards.mark_deleted(*key, row.file_hash)
 

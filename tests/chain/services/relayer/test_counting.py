@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
+from services.relayer.wallet import DAY
 from tests.chain.services.relayer.test_invitations import INVITED, choose
 from tests.kit.chain.competition import BEST, ENTRANTS, PRIZE_TERMS
 from tests.kit.chain.market import ACCOUNTS, OWNER, SALT
@@ -79,6 +80,24 @@ async def test_best_entry_of_an_old_client_stays_until_picks_take_its_slot(prepa
         assert await running.client.recompute_board(1, board, split) == board
         with pytest.raises(Invalid, match="only its author can claim"):
             await own[0].leave_model()
+
+
+async def test_predictions_wait_for_their_entry_and_are_deleted_if_it_never_comes(prepared):
+    contest = await add_release_key(prepared).publish(PRIZE_TERMS)
+    async with run_relayer(contest) as running:
+        await running.client.put_labels(1, LABELS)
+        own, scores = await register_all(running, contest, MODELS, ENTRANTS[:1] * 5), []
+        for one in own:
+            file = encode_predictions(predict(one.model))
+            scores.append((await one.account.put_predictions(1, file, one.commitment, is_left=True)).score)
+        await own[1].leave_encrypted()
+        assert [row.score for row in (await running.client.fetch_board(1)).rows] == [scores[1]]
+
+        context = running.relayer.context
+        with patch.object(type(context), "now", context.now + DAY):
+            await own[1].fetch_entry()
+        uploads = context.tables.leaderboards.list_uploads(1, own[1].address)
+        assert [number for number, upload in enumerate(uploads) if upload.signature] == [1, 3, 4]
 
 
 async def test_upload_cannot_be_altered_replayed_or_downgraded(prepared):

@@ -1,5 +1,6 @@
 """Tests that one account can enter from several machines, one after another or at the same time."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import replace
 
@@ -13,12 +14,14 @@ from tests.kit.relayer import add_release_key, release_with_real_check, run_rela
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.entrant import registrar
+from zarathustra.sdk.competitions.entrant import registrar, registration
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.leaving import Leaver
+from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.signing.ecdsa import sign_digest
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -49,6 +52,11 @@ def interleave(monkeypatch, owner, method, interruption) -> None:
     monkeypatch.setattr(owner, method, call_late)
 
 
+def open_preferences(machine: Entrants) -> PreferencesFile:
+    client = machine.open(0)
+    return PreferencesFile(client.reader, client.address, machine.contest.tickets(0), 1)
+
+
 async def test_claim_with_its_own_bond_is_revealed_from_another_machine(machines):
     old, new = machines
     ticket = (await old.enter(0, BEST)).ticket
@@ -69,6 +77,20 @@ async def test_overtaken_teammate_still_leaves_its_entry(machines, monkeypatch):
     await ada.enter(0, BEST, **PAY_TO)
     assert [(await one.resume(0)).is_held for one in machines] == [True, True]
     assert ada.warnings + bob.warnings == ""
+
+
+async def test_overlapping_commands_of_one_machine_keep_each_others_wishes(machines, monkeypatch):
+    machine = machines[0]
+    interleave(monkeypatch, registration, "_can_encrypt", machine.enter(0, GOOD, is_private=True, **PAY_TO))
+    await machine.enter(0, BEST, **PAY_TO)
+    saved = open_preferences(machine).load()
+    assert (saved.encrypted, saved.private) == ((compute_cid(GOOD), compute_cid(BEST)), (compute_cid(GOOD),))
+
+
+async def test_parallel_writers_of_the_preferences_lose_no_submission(machines):
+    file, cids = open_preferences(machines[0]), {compute_cid(bytes([number])) for number in range(32)}
+    await asyncio.gather(*(asyncio.to_thread(file.save_submission, cid) for cid in cids))
+    assert {one.cid for one in file.load().submitted} == cids
 
 
 @pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)

@@ -5,6 +5,7 @@
 It records the entrant's wishes, never what a relayer has done.
 """
 
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
@@ -19,7 +20,7 @@ from zarathustra.relaying.codec import decode, encode
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
-from zarathustra.system.atomic_files import PRIVATE, replace_file
+from zarathustra.system.atomic_files import PRIVATE, lock_folder, replace_file
 
 FORMAT: Final = "relayer-choice/3"  # the stored name, which has nothing to do with Holdout's Choice
 READABLE_FORMATS: Final = ("relayer-choice/1", "relayer-choice/2", FORMAT)  # each adds fields
@@ -120,24 +121,35 @@ class PreferencesFile:
 
     def save_submission(self, cid: Cid) -> None:
         """Make a model this machine's latest."""
-        known = {one.cid: one for one in self.load().submitted}
-        sequence = choose_sequence(max((one.sequence for one in known.values()), default=0))
-        known[cid] = replace(known.get(cid, Submitted(cid, 0)), sequence=sequence)
-        self.update(submitted=tuple(known.values()))
+
+        def add_submission(saved: Preferences) -> Preferences:
+            known = {one.cid: one for one in saved.submitted}
+            sequence = choose_sequence(max((one.sequence for one in known.values()), default=0))
+            known[cid] = replace(known.get(cid, Submitted(cid, 0)), sequence=sequence)
+            return replace(saved, submitted=tuple(known.values()))
+
+        self.modify(add_submission)
 
     def save_score(self, ticket: Ticket, score: Micro) -> None:
-        preferences, cid = self.load(), ticket.parameters_cid
-        others = (one for one in preferences.submitted if one.cid != cid)
-        self.update(submitted=(*others, Submitted(cid, preferences.get_candidate(ticket).sequence, score)))
+        def add_score(saved: Preferences) -> Preferences:
+            scored = Submitted(ticket.parameters_cid, saved.get_candidate(ticket).sequence, score)
+            others = (one for one in saved.submitted if one.cid != scored.cid)
+            return replace(saved, submitted=(*others, scored))
+
+        self.modify(add_score)
 
     def update(self, **changes: Any) -> None:
-        """Change fields of the saved preferences durably. Raises Invalid(BAD_TICKET)."""
-        known = self.load()
-        if self.exists() and replace(known, **changes) == known:
-            return
-        preferences = replace(known, format=FORMAT, **changes)
+        """Set fields whose new values do not depend on the saved ones. Raises Invalid(BAD_TICKET)."""
+        self.modify(lambda saved: replace(saved, **changes))
+
+    def modify(self, change: Callable[[Preferences], Preferences]) -> None:
+        """Change the preferences under a lock, because several commands may run at once. Raises Invalid(BAD_TICKET)."""
         try:
             self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            replace_file(self._path, encode(preferences).encode(), mode=PRIVATE)
+            with lock_folder(self._path.parent):
+                saved = self.load()
+                changed = change(saved)
+                if changed != saved or not self.exists():
+                    replace_file(self._path, encode(replace(changed, format=FORMAT)).encode(), mode=PRIVATE)
         except OSError as error:
             raise Invalid(Reason.BAD_TICKET, "cannot save the ticket", path=self._path, error=error.strerror) from error

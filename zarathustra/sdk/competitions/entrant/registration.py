@@ -286,7 +286,9 @@ class _EntrySteps:
             return False
         self._notify(build_warning(TRUST_WARNING))
         url = await _find_trusted_relayer(self._reader, ticket, preferences)
-        self._file.update(url=url, left=tuple(dict.fromkeys((*preferences.left, ticket.commitment))))
+        self._file.modify(
+            lambda saved: replace(saved, url=url, left=tuple(dict.fromkeys((*saved.left, ticket.commitment))))
+        )
         return True
 
 
@@ -354,13 +356,19 @@ async def _save_preferences(
         could_replace_left_entry = competition.is_by_invitation and is_served and options.is_free is not False
         should_leave = could_replace_left_entry and await _has_uploaded_elsewhere(client, project_id)
     is_encrypted = should_leave and await _can_encrypt(client, project_id)
-    file.update(
-        is_free=is_free,
-        is_ranked=known.is_ranked or is_ranked,
-        private=_remove(known.private, cid) + (cid,) * options.is_private,
-        encrypted=(*_remove(known.encrypted, cid), cid) if is_encrypted or cid in known.encrypted else known.encrypted,
-        join_code=options.join_code or known.join_code,
-    )
+
+    def add_entry(saved: Preferences) -> Preferences:
+        other_private, other_encrypted = _remove(saved.private, cid), _remove(saved.encrypted, cid)
+        return replace(
+            saved,
+            is_free=is_free,
+            is_ranked=saved.is_ranked or is_ranked,
+            private=(*other_private, cid) if options.is_private else other_private,
+            encrypted=(*other_encrypted, cid) if is_encrypted or cid in saved.encrypted else other_encrypted,
+            join_code=options.join_code or saved.join_code,
+        )
+
+    file.modify(add_entry)
     if competition.phase is Phase.REGISTRATION:
         file.save_submission(cid)
         if is_encrypted or competition.is_by_invitation:

@@ -70,8 +70,8 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "unless `CUDA` is set.",
     "too_large": "The project's engine is `float32-large` or `exact-large`, which this evaluator service has not "
     "enabled. The operator abstains unless `LARGE` is set.",
-    "sandbox_unavailable": "This machine cannot run the sandbox, which needs Linux. `project check` and "
-    "`submission dry-run` can do without it, with --trust-owner. Operators: see the evaluator service's README.",
+    "sandbox_unavailable": "The sandbox needs Linux, and operators also need Landlock: see the evaluator service's "
+    "README. On other systems, `project check` and `submission dry-run` can do without it, with --trust-owner.",
     "unparsable": "The record does not match its topic's schema.",
     "unknown_type": "The record's `type` header is not a message type of its topic.",
     "earlier_record_waits": "An earlier record with the same key has to be retried first.",

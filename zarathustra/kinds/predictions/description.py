@@ -20,7 +20,7 @@ PROMISE: Final = (
 )
 LOOKS_SHUFFLED: Final = (
     "These predictions are not clearly better on the public rows than in a random order. Check that each one is "
-    "beside its own id, and that it refers to the right class."
+    "beside its own id, and that any probabilities refer to the right class."
 )
 HARD_LABELS: Final = (
     "These predictions look like class labels, but the metric scores probabilities, so labels score much worse. "

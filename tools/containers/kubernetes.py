@@ -5,6 +5,7 @@ import resource
 import secrets
 import shutil
 import tempfile
+from ipaddress import ip_network
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,7 +18,8 @@ FOLDER: Final = WORK / "kubernetes"
 KUBECONFIG: Final = FOLDER / "kubeconfig"
 CERTIFICATE, KEY = FOLDER / "tls.crt", FOLDER / "tls.key"
 RUNTIME_SOCKET: Final = "/run/cri/containerd.sock"
-SERVICE_RANGE, POD_RANGE = "10.96.0.0/24", "10.97.0.0/24"
+SERVICE_RANGE: Final = ip_network("100.64.0.0/24")  # as on kOps: neither a private nor a public range
+POD_RANGE: Final = "10.97.0.0/24"
 VOLUMES: Final = 60  # a release claims about a dozen, and none is used twice
 
 CONTAINERD: Final = f"""
@@ -88,7 +90,7 @@ def load_images(node: Node, *images: str) -> None:
 def _write_configuration() -> None:
     shutil.rmtree(FOLDER, ignore_errors=True)
     FOLDER.mkdir(mode=0o700)
-    names = ("-subj", "/CN=node", "-addext", f"subjectAltName=IP:{ADDRESS},IP:10.96.0.1")
+    names = ("-subj", "/CN=node", "-addext", f"subjectAltName=IP:{ADDRESS},IP:{SERVICE_RANGE[1]}")
     run("openssl", "genrsa", "-out", KEY)
     run("openssl", "req", "-x509", "-days", "30", "-key", KEY, "-out", CERTIFICATE, *names)
     token = secrets.token_hex(16)
@@ -140,7 +142,7 @@ def _start_components(node: Node) -> None:
     node.start_daemon("kubelet", access, f"--config={FOLDER}/kubelet.yaml", f"--node-ip={ADDRESS}")
     node.start_daemon("kube-proxy", access, f"--cluster-cidr={POD_RANGE}", *restraint)
     node.start_daemon("coredns", f"-conf={FOLDER}/Corefile")
-    run(*node.enter(), "ip", "route", "replace", SERVICE_RANGE, "dev", "node0")
+    run(*node.enter(), "ip", "route", "replace", str(SERVICE_RANGE), "dev", "node0")
 
 
 def _create_volume() -> dict[str, Any]:

@@ -1,16 +1,25 @@
-"""Tests a rolling upgrade, one operator at a time, of a network installed with the 0.2.0 chart and image."""
+"""Tests upgrades of networks that were installed with the chart and the image of an earlier release."""
 
+import json
+from dataclasses import replace
 from pathlib import Path
 
-from tests.kit.containers.release import NAME, build_image, deploy, open_namespace
-from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run
+from devnet.contributor import open_account
+from devnet.demo import TERMS
+from tests.kit.containers.release import ATTEMPT_BLOCKS, NAME, build_image, deploy, forward, open_namespace
+from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run, wait_until_empty
+from tests.kit.containers.website import fetch_page
 from tests.kit.helm import CHART
+from tests.kit.line_project import build_artefacts
 from tests.kit.paths import ROOT
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.publishing.owner import publish_project
 
-PREVIOUS_COMMIT, PREVIOUS_TAG = "c10bc50", f"{IMAGE_TAG}-previous"
-NO_RELAYER = "--set=services.relayer.enabled=false"  # those contracts have no competitions
-# By default, that chart uses the image with torch and requests more than two cores.
-PREVIOUS_VALUES = (
+RELEASE_0_2, RELEASE_0_7 = "c10bc50", "68ced7b9"
+PREVIOUS_TAG = f"{IMAGE_TAG}-previous"
+NO_RELAYER = "--set=services.relayer.enabled=false"  # the contracts of 0.2.0 have no competitions
+# By default, the chart of 0.2.0 uses the image with torch and requests more than two cores.
+VALUES_0_2 = (
     f"--set=images.runtime.tag={PREVIOUS_TAG}",
     f"--set=images.evaluator.tag={PREVIOUS_TAG},images.evaluator.repository={IMAGE_REPOSITORY}",
     "--set=serviceDefaults.resources.requests.cpu=25m",
@@ -18,15 +27,38 @@ PREVIOUS_VALUES = (
 )
 
 
-async def test_upgrade_from_the_previous_release_loses_no_vote(tmp_path: Path) -> None:
-    run("git", "archive", "--prefix=previous/", f"--output={tmp_path}/previous.tar", PREVIOUS_COMMIT)
-    run("tar", "--extract", "--file=previous.tar", folder=tmp_path)
+async def test_rolling_upgrade_from_0_2_loses_no_vote(tmp_path: Path) -> None:
     with open_namespace(tmp_path) as release:
-        build_image(tmp_path / "previous", PREVIOUS_TAG)
         build_image()
-        deploy(*PREVIOUS_VALUES, chart=tmp_path / "previous" / CHART.relative_to(ROOT))
+        deploy(*VALUES_0_2, chart=build_release(RELEASE_0_2, tmp_path))
         await release.pay_during(upgrade_in_turn)
         await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
+
+
+async def test_upgrade_from_0_7_with_reused_values_enables_and_announces_new_formats(tmp_path: Path) -> None:
+    with_goal = build_artefacts()
+    with open_namespace(tmp_path) as release:
+        build_image()
+        deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", chart=build_release(RELEASE_0_7, tmp_path))
+        assert "evaluator/7" not in release.read_network().formats
+
+        options = ("--reuse-values", f"--set=images.runtime.tag={IMAGE_TAG}", "--wait", "--timeout=15m")
+        await release.pay_during(lambda: run("helm", "upgrade", NAME, CHART, *options))
+
+        with forward(f"service/{NAME}-portal", 9100, local=9107):
+            wait_until_empty(lambda: not fetch_page("/network.json"), deadline_s=120)
+            assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(OPT_IN_FORMATS)
+        async with open_account(release.read_network(), "test owner") as owner:
+            await publish_project(owner, with_goal, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
+        await release.wait_until_settled()
+
+
+def build_release(commit: str, folder: Path) -> Path:
+    """Build the image of a commit as PREVIOUS_TAG, and return its chart."""
+    run("git", "archive", "--prefix=previous/", f"--output={folder}/previous.tar", commit)
+    run("tar", "--extract", "--file=previous.tar", folder=folder)
+    build_image(folder / "previous", PREVIOUS_TAG)
+    return folder / "previous" / CHART.relative_to(ROOT)
 
 
 def upgrade_in_turn() -> None:

@@ -25,6 +25,7 @@ from devnet.parts.funding import fund_account
 from devnet.published_ports import PORTAL_URL, use_published_ports
 from devnet.testnet import wait_until_answered
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.formatting.amounts import format_ether, format_score
 from zarathustra.core.outcomes import Outcome
@@ -85,8 +86,7 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
         print(f"Project {project_id} is f(x) = x². The operators evaluate its initial weights.")
         await wait_for_project_open(owner.reader, project_id)
     async with open_account(network, "contributor") as contributor:
-        index = await find_submission(contributor, project_id) or await submit_model(contributor, project_id)
-        await collect_reward(contributor, project_id, index)
+        await win_first_reward(contributor, project_id)
     if release is None:
         print(COMPOSE_STEPS.format(portal=PORTAL_URL, project=project_id, guest=guest))
 
@@ -127,6 +127,22 @@ async def publish_example(owner: Client, network: Network, *, attempt_blocks: in
     )
 
 
+async def win_first_reward(contributor: Client, project_id: ProjectId) -> None:
+    """Submit a model and collect its reward, unless a user has won first."""
+    if not await is_overtaken(contributor, project_id):
+        index = await find_submission(contributor, project_id) or await submit_model(contributor, project_id)
+        if not await is_overtaken(contributor, project_id):  # a user can also win while the model waits for its turn
+            await collect_reward(contributor, project_id, index)
+            return
+    print("Somebody else has won the first reward, so the scripted contributor stops.")
+
+
+async def is_overtaken(contributor: Client, project_id: ProjectId) -> bool:
+    """Return whether another account has won, and this one has not revealed a model."""
+    project = await contributor.reader.market.fetch_stored_project(project_id)
+    return project.champion_index != BASELINE_INDEX and await find_submission(contributor, project_id) is None
+
+
 async def find_submission(contributor: Client, project_id: ProjectId) -> SubmissionIndex | None:
     """Return the submission that an earlier run of this script committed and revealed, if any.
 
@@ -148,7 +164,8 @@ async def submit_model(contributor: Client, project_id: ProjectId) -> Submission
     with tempfile.TemporaryDirectory() as tickets:
         model = safetensors.numpy.save(tensors | halved)
         entered = await enter(contributor, TicketFolder(Path(tickets)), project_id, model)
-    print(f"A contributor revealed submission {entered.index}. A performer evaluates it, and the attesters vote.")
+    if (await contributor.reader.market.fetch_submission(project_id, entered.index)).parameters_cid:
+        print(f"A contributor revealed submission {entered.index}. A performer evaluates it, and the attesters vote.")
     return entered.index
 
 

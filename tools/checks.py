@@ -153,7 +153,7 @@ def build_nightly_checks() -> list[Check]:
         *(Check(name, SLOW, tests[name], cores=CORES, deadline_s=GATE_DEADLINE_S) for name in NIGHTLY_NETWORK_TESTS),
         _python("lowest-versions", "-m", "tools.lowest", cores=CORES),
         _python("chaos", "-m", "devnet", "chaos", cores=CORES),
-        *(_python(suite, "-m", "tools.containers", "test", suite, "-q", cores=CORES) for suite in SUITES),
+        *(_test_in_containers(suite) for suite in SUITES),
     ]
 
 
@@ -161,6 +161,11 @@ def _test_as_deployed(name: str, *selection: str) -> Check:
     """Build a check of contracts with the deployment settings. It runs alone, because it writes forge's cache."""
     command = (find_forge(), "test", *selection)
     return Check(name, SLOW, command, CONTRACTS, CORES, environment={"FOUNDRY_PROFILE": "nightly"})
+
+
+def _test_in_containers(suite: str) -> Check:
+    command = (sys.executable, "-m", "tools.containers", "test", suite, "-q")
+    return Check(suite, SLOW, command, cores=CORES, deadline_s=GATE_DEADLINE_S)
 
 
 def _python(name: str, *arguments: str, cores: int = 1) -> Check:

@@ -43,7 +43,8 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "OperatorNotLeaving": "The operator must deregister first, or has already withdrawn its stake.",
         "PausedTooRecently": "Seven days must pass after a pause; the argument is the earliest time (Unix seconds).",
         "PausedUntil": "The guardian has paused new work until the time in the argument (Unix seconds).",
-        "ProjectNotOpen": "The project is not open: its baseline is still being scored, or it has closed.",
+        "ProjectNotOpen": "The project has closed, or its baseline is still being scored. If it is new, wait with "
+        "`project watch --until-open`.",
         "ProjectStillOpen": "The project is still open; it has to be closed first.",
         "RevealTooLate": "The deadline to reveal this submission has passed.",
         "SealedTooRecently": "The next operator set can be sealed from the block in the argument.",

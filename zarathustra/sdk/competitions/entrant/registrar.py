@@ -247,7 +247,7 @@ class Registrar:
     ) -> str | None:
         """Return why an entry got no slot, or None if the only reason is that it has no public score."""
         if after != before:
-            return "your account has submitted another one at the same time"
+            return "another of your entries arrived at the same time, and counts instead"
         if after <= set(find_picks(self._file.load(), views).commitments):
             return PICKED_OTHERS
         if ticket.commitment in self._list_scores(views):

@@ -56,7 +56,7 @@ class Measure:
     `name` is the familiar name of the metric, such as RMSE. In a project without a goal, its value is
     `offset` + score / 1,000,000 × `factor`.
 
-    `goal` is the value that earns the whole reward, or None if the project has no goal. With a goal, the value is
+    `goal` is the value that earns the whole reward, or None if the project has no goal. With a goal, the value equals
     `offset` + sinh(score / 1,000,000) × `factor`, so the worth of a gain depends on the score at which it starts.
     """
 

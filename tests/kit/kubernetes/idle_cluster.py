@@ -189,7 +189,8 @@ class IdleCluster:
             cluster = Cluster(self.api.session, NAMESPACE, RELEASE)
             await asyncio.gather(*(cluster.write(kind, name, {}) for kind in FOUNDED for name in FOUNDED[kind]))
             options = dict(option.split("=", 1) for option in pod["spec"]["containers"][0]["args"][1:])
-            await cluster.write("ConfigMap", options["--network-config"], {})
+            if name := options.get("--network-config"):  # charts before 0.8.0 lack the option
+                await cluster.write("ConfigMap", name, {})
 
 
 def _list_references(pod: Any) -> Iterator[tuple[str, str]]:

@@ -250,9 +250,11 @@ class _Pod:
         return await spawn_child(enter, log, environment=environment)
 
     async def _read(self, entry: Any) -> str:
+        """Return a variable's value. Like a kubelet, wait for a Secret or ConfigMap that does not exist yet."""
         for kind, place in entry.get("valueFrom", {}).items():
-            data = await self._fetch_data(kind.removesuffix("KeyRef"), place["name"])
-            return (data or {})[place["key"]].decode()
+            while (data := await self._fetch_data(kind.removesuffix("KeyRef"), place["name"])) is None:
+                await asyncio.sleep(POLL_SECONDS)
+            return data[place["key"]].decode()
         return EVERYWHERE.sub(self.address, str(entry.get("value", "")))
 
     async def _watch(self, container: Any) -> None:

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 import pytest_asyncio
@@ -17,6 +18,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.sdk.competitions.entrant import registrar, registration
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.leaving import Leaver
+from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.host.invitations import invite
@@ -57,6 +59,11 @@ def open_preferences(machine: Entrants) -> PreferencesFile:
     return PreferencesFile(client.reader, client.address, machine.contest.tickets(0), 1)
 
 
+async def join(machine: Entrants, model: bytes) -> None:
+    owner = replace(machine.contest.owner, sign=lambda digest: sign_digest(ACCOUNTS[OWNER], digest))
+    await machine.enter(0, model, join_code=(await invite(owner, 1, 1))[0].code)
+
+
 async def test_claim_with_its_own_bond_is_revealed_from_another_machine(machines):
     old, new = machines
     ticket = (await old.enter(0, BEST)).ticket
@@ -87,6 +94,14 @@ async def test_overlapping_commands_of_one_machine_keep_each_others_wishes(machi
     assert (saved.encrypted, saved.private) == ((compute_cid(GOOD), compute_cid(BEST)), (compute_cid(GOOD),))
 
 
+async def test_wallet_that_replaces_an_overlapping_commands_wallet_needs_confirmation(machines, monkeypatch):
+    file, first, second = open_preferences(machines[0]), b"\x77" * 20, b"\x88" * 20
+    wallet = PrizeWallet(machines[0].open(0), file, 1, print)
+    interleave(monkeypatch, PrizeWallet, "_may_replace", wallet.save(first))
+    await wallet.save(second)
+    assert (file.load().payee.address, file.load().is_changing_payee) == (second, True)
+
+
 async def test_parallel_writers_of_the_preferences_lose_no_submission(machines):
     file, cids = open_preferences(machines[0]), {compute_cid(bytes([number])) for number in range(32)}
     await asyncio.gather(*(asyncio.to_thread(file.save_submission, cid) for cid in cids))
@@ -99,8 +114,7 @@ async def test_teammates_who_submit_at_once_each_get_a_slot(machines, monkeypatc
         return list((await choose_entries(machine.open(0), machine.contest.tickets(0), 1, names, print)).values())
 
     ada, bob = machines
-    owner = replace(ada.contest.owner, sign=lambda digest: sign_digest(ACCOUNTS[OWNER], digest))
-    await ada.enter(0, BAD, join_code=(await invite(owner, 1, 1))[0].code)
+    await join(ada, BAD)
     interleave(monkeypatch, Registrar, "choose", bob.enter(0, GOOD))
     best = (await ada.enter(0, BEST)).ticket.parameters_cid
     assert (await count_entries(ada), await count_entries(bob)) == ([False, True], [True])
@@ -109,3 +123,19 @@ async def test_teammates_who_submit_at_once_each_get_a_slot(machines, monkeypatc
     interleave(monkeypatch, registrar, "fetch_admission", bob.enter(0, square_parameters(noise=0.7)))
     await ada.enter(0, BAD)
     assert await count_entries(ada) == [True, True]
+
+
+@pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
+async def test_interrupted_entry_is_resumed_although_an_earlier_command_ended_after_it(machines, monkeypatch):
+    async def enter_and_be_interrupted():
+        with patch.object(Registrar, "store", side_effect=InterruptedError), pytest.raises(InterruptedError):
+            await machine.enter(0, BEST)
+
+    machine = machines[0]
+    await join(machine, BAD)
+    interleave(monkeypatch, Registrar, "choose", enter_and_be_interrupted())
+    await machine.enter(0, GOOD)
+    await machine.resume(0)
+    entries = await choose_entries(machine.open(0), machine.contest.tickets(0), 1, None, print)
+    counting = {cid for cid, counts in entries.items() if counts}
+    assert counting == {compute_cid(GOOD), compute_cid(BEST)}

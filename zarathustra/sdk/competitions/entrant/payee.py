@@ -7,7 +7,7 @@ wallet, so a change needs them all. From then on, only the chain's payee counts.
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
@@ -20,7 +20,7 @@ from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.relaying.responses import WithdrawalState
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
-from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
+from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
 from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -58,9 +58,15 @@ class PrizeWallet:
         preferences, current = self.file.load(), await self._fetch_current()
         known = [one for one in (preferences.payee, current) if one and one.sequence]
         is_change = preferences.is_changing_payee or await self._may_replace(wallet, known)
+
+        def set_payee(saved: Preferences) -> Preferences:
+            previous = saved.payee or Payee(wallet, 0)  # another command may have saved one meanwhile
+            is_changing = is_change or saved.is_changing_payee or previous.address != wallet
+            sequence = choose_sequence(max(payee.sequence for payee in (*known, previous)))
+            return replace(saved, payee=Payee(wallet, sequence), is_changing_payee=is_changing)
+
         if is_change or current != preferences.payee:
-            sequence = choose_sequence(max((one.sequence for one in known), default=0))
-            self.file.update(payee=Payee(wallet, sequence), is_changing_payee=is_change)
+            self.file.modify(set_payee)
 
     async def confirm(self, *, may_pay: bool, should_wait: bool = True) -> None:
         """Put a changed or late wallet into effect, or raise. With `may_pay`, the account's own ETH is a fallback."""
@@ -77,8 +83,7 @@ class PrizeWallet:
             alternative = f" With a little ETH for gas at {format_address(self.client.address)}, it needs no relayer."
             failure.add_note("Repeat this command until it succeeds." + alternative * self._has_payees)
             raise failure from error
-        if self.file.load().payee == payee:
-            self.file.update(is_changing_payee=False)
+        self.file.modify(lambda saved: replace(saved, is_changing_payee=False) if saved.payee == payee else saved)
 
     async def resume(self, *, has_claim: bool) -> None:
         """Go on with an unfinished change, also one that relayers took but never sent. A failure is only a warning."""

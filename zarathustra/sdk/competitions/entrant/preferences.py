@@ -53,7 +53,7 @@ class Preferences:
         payee: The wallet for the prize.
         join_code: The account's code for a competition by invitation.
         pinned: The commitments that the account has picked, which later entries do not replace.
-        pending: The commitment that is about to get a slot by invitation. Other unregistered tickets lost theirs.
+        pending: The latest commitment that awaits a slot by invitation. `resume` registers no other ticket.
         is_changing_payee: Whether `payee` replaces a wallet that could still get the prize.
     """
 

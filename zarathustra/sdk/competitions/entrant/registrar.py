@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -208,7 +209,7 @@ class Registrar:
                 await self._take_slot(ticket, slots)
                 return
             self._notify(build_uncounted_warning(why))
-        self._file.update(pending=None)
+        self._file.modify(lambda saved: replace(saved, pending=None) if saved.pending == own else saved)
         cids = {
             one.commitment: one.parameters_cid for one in list_tickets(self._client, self._folder, self._project_id)
         }

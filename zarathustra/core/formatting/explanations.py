@@ -9,7 +9,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
 _OVERTAKEN: Final = (
-    "The bond is lost. If the champion changed after the commit, contracts 0.3.0 and later keep only one fee."
+    "The bond is lost, unless the champion changed after the commit: contracts 0.3.0 and later then keep only one fee."
 )
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from deploy.monitoring.dashboards import DASHBOARDS
+from deploy.monitoring.dashboards import DASHBOARDS, SERVICES_DOWN
 from devnet.bootstrap import FAUCET
 from devnet.demo import TERMS
 from devnet.example import load_artefacts
@@ -22,7 +22,7 @@ from devnet.parts.funding import fund_account
 from devnet.parts.geth import find_geth
 from devnet.running.ledger import fetch_events
 from tests.kit.chain.geth import skip_without_geth
-from tests.kit.helm import CHART, TESTNET, run_helm
+from tests.kit.helm import CHART, TESTNET, find, render, run_helm
 from tests.kit.kubernetes.control_plane import POLL_SECONDS, Api, find_programs, run_control_plane, wait_until
 from tests.kit.kubernetes.external_metrics import serve_external_metrics
 from tests.kit.kubernetes.node import run_node
@@ -79,10 +79,11 @@ async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(
     skip_without_geth()
     monkeypatch.setenv("PATH", str(find_geth().parent), prepend=os.pathsep)
     write_kafka(tmp_path / "opt")
+    monitor = find(render(TESTNET, CHART / "ci" / "monitoring.yaml"), "ServiceMonitor", "net-monitoring")
     async with (
         run_control_plane(programs, tmp_path) as api,
         run_node(api, tmp_path / "node", tmp_path / "opt"),
-        run_prometheus(programs / "prometheus", tmp_path, api) as prometheus,
+        run_prometheus(programs / "prometheus", tmp_path, api, monitor["spec"]) as prometheus,
         serve_external_metrics(api, prometheus),
     ):
         restricted = {"pod-security.kubernetes.io/enforce": "restricted"}
@@ -94,6 +95,7 @@ async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(
         await helm(api, "install", "net", CHART, *VALUES, "--wait", PATIENCE)
         await helm(api, "test", "net", PATIENCE)
         usual = median_low(await settle_while(wait_until(partial(has_answers, prometheus), seconds=SETTLE_SECONDS)))
+        await check_monitoring(api, prometheus)
 
         assert max(await settle_while(upgrade_in_turn(api))) <= usual + LATE_BLOCKS
         assert max(await settle_while(roll_back_in_turn(api))) <= usual + LATE_BLOCKS
@@ -103,6 +105,27 @@ async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(
 
         await helm(api, "uninstall", "net", "--wait", PATIENCE)
         await wait_until(lambda: has_no_pods(api), seconds=60)
+
+
+async def check_monitoring(api: Api, prometheus: Prometheus) -> None:
+    """Check that the chain is scraped under its pod's name, and that a Service without pods counts as down."""
+
+    async def wait_for_series(query: str) -> None:
+        async def exists() -> bool:
+            return bool(await prometheus.ask(query))
+
+        await wait_until(exists, seconds=SETTLE_SECONDS)
+
+    async def scale_notifier(replicas: int) -> None:
+        path = f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/net-notifier/scale"
+        await api.ask("PATCH", path, {"spec": {"replicas": replicas}}, kind="application/merge-patch+json")
+
+    await wait_for_series('zarathustra_chain_time_gap_seconds{job="zarathustra", instance="net-chain-0"}')
+    await wait_for_series(f"({SERVICES_DOWN}) == 0")
+    await scale_notifier(0)
+    await wait_for_series(f'({SERVICES_DOWN}) == 1 unless on () up{{service="net-notifier"}}')
+    await scale_notifier(1)
+    await wait_for_series(f"({SERVICES_DOWN}) == 0")
 
 
 async def upgrade_in_turn(api: Api) -> None:

@@ -9,16 +9,18 @@ import pytest
 from click.testing import CliRunner
 
 from tests.kit.chain.deployment import build_record
-from zarathustra.cli.contributor import follow, listing
+from zarathustra.cli.contributor import follow, listing, session
 from zarathustra.cli.contributor.submission import submission
 from zarathustra.cli.errors import describe_error
-from zarathustra.core.competition import TaskKind
+from zarathustra.core.competition import Phase, Stage, TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SubmissionIndex
+from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.submissions.flow import Standing
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
 
@@ -71,6 +73,20 @@ def test_json_list_includes_interrupted_submissions(
     words = [word for word in options if "password" not in word]
     ended = CliRunner().invoke(submission, ["list", "--json", *words])
     assert json.loads(ended.stdout)[0]["interrupted"]["ticket"] == str(path)
+
+
+def test_interrupted_entrant_is_told_once_to_submit_the_file_again(tmp_path, monkeypatch, capsys):
+    async def fetch_states(_network, tickets):
+        return [Position(1, SimpleNamespace(phase=Phase.REGISTRATION), Stage.REGISTERED)] * len(tickets), 12
+
+    monkeypatch.setattr(session, "_fetch_submission_states", fetch_states)
+    record, key, folder = build_record(), EcdsaSecretKey.generate(), TicketFolder(tmp_path)
+    place = record.chain_id, record.deployment.model_submission, compute_address(key)
+    for salt in (b"a" * 32, b"b" * 32):
+        folder.create(Ticket(*place, ProjectId(1), CID, salt, BlockNumber(1)))
+    facts = session.Session(NetworkFile(("http://node",), "http://store", record).network, key, folder).explain()
+    assert [entry["stage"] for entry in facts] == ["registered", "registered"]
+    assert capsys.readouterr().err.count("submit it again") == 1
 
 
 def test_useless_model_is_not_blamed_on_the_metric() -> None:

@@ -49,8 +49,8 @@ async def register_model(
         text = " and ".join(urlsplit(url).netloc for url in entry.holders)
         details.add("left with", wrap(text, indent=INDENT), relayers=entry.holders)
     steps.note(**details.document)
-    if entry.holders and options.pay_to and terms.project.max_reward:
-        steps.add("prize goes to", format_address(options.pay_to), pay_to=options.pay_to)
+    if entry.holders and entry.pay_to and terms.project.max_reward:
+        steps.add("prize goes to", format_address(entry.pay_to), pay_to=entry.pay_to)
     if entry.placement is not None:
         text = describe_placement(entry.placement, terms.measure)
         steps.add("leaderboard", wrap(text, indent=INDENT), leaderboard=add_values(entry.placement, terms.measure))

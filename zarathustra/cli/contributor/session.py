@@ -14,6 +14,7 @@ import click
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
 from zarathustra.cli import INTERRUPTED
 from zarathustra.cli.context import FOLDER, F, echo_json
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_blocks
 from zarathustra.core.project import SubmissionStatus
@@ -99,11 +100,21 @@ class Session:
             standings, block_seconds = asyncio.run(_fetch_submission_states(self.network, [one for _path, one in left]))
         except (ZarathustraError, TimeoutError):
             standings, block_seconds = [None] * len(left), ETHEREUM_BLOCK_SECONDS
-        for (path, ticket), standing in zip(left, standings, strict=True):
-            state = describe_standing(standing, block_seconds) if standing else "cannot check whether the bond is paid"
-            click.echo(f"interrupted     project {ticket.project_id}: {state}; ticket {path}", err=True)
+        lines = [
+            f"interrupted     project {ticket.project_id}: {_describe_interruption(path, standing, block_seconds)}"
+            for (path, ticket), standing in zip(left, standings, strict=True)
+        ]
+        click.echo("\n".join(dict.fromkeys(lines)), err=True)  # a competition's entries can share one line
         click.echo(f"resume with     {GO_ON}", err=True)
         return [to_facts(path, ticket, standing) for (path, ticket), standing in zip(left, standings, strict=True)]
+
+
+def _describe_interruption(path: Path, standing: Standing | Position | None, block_seconds: float) -> str:
+    if isinstance(standing, Position) and standing.competition.phase is Phase.REGISTRATION:
+        # The interrupted entry may have no ticket yet, so the state of the others would mislead.
+        return "if you were submitting a file, submit it again. The same file never counts twice."
+    state = describe_standing(standing, block_seconds) if standing else "cannot check whether the bond is paid"
+    return f"{state}; ticket {path}"
 
 
 def is_interruption(error: ZarathustraError) -> bool:

@@ -64,6 +64,17 @@ async def join(machine: Entrants, model: bytes) -> None:
     await machine.enter(0, model, join_code=(await invite(owner, 1, 1))[0].code)
 
 
+async def enter_until(machine: Entrants, model: bytes, step: str) -> None:
+    """Submit a model, and interrupt the command at a method of `Registrar`."""
+    with patch.object(Registrar, step, side_effect=InterruptedError), pytest.raises(InterruptedError):
+        await machine.enter(0, model)
+
+
+async def list_counting(machine: Entrants) -> set[str]:
+    entries = await choose_entries(machine.open(0), machine.contest.tickets(0), 1, None, print)
+    return {cid for cid, counts in entries.items() if counts}
+
+
 async def test_claim_with_its_own_bond_is_revealed_from_another_machine(machines):
     old, new = machines
     ticket = (await old.enter(0, BEST)).ticket
@@ -102,6 +113,14 @@ async def test_wallet_that_replaces_an_overlapping_commands_wallet_needs_confirm
     assert (file.load().payee.address, file.load().is_changing_payee) == (second, True)
 
 
+async def test_overtaken_command_reports_the_wallet_that_gets_the_prize(machines, monkeypatch):
+    machine, later = machines[0], b"\x88" * 20
+    interleave(monkeypatch, Registrar, "register", machine.enter(0, GOOD, pay_to=later, must_encrypt=True))
+    overtaken = await machine.enter(0, BEST, **PAY_TO)
+    assert overtaken.pay_to == later
+    assert f"changed your wallet to 0x{later.hex()}" in machine.warnings
+
+
 async def test_parallel_writers_of_the_preferences_lose_no_submission(machines):
     file, cids = open_preferences(machines[0]), {compute_cid(bytes([number])) for number in range(32)}
     await asyncio.gather(*(asyncio.to_thread(file.save_submission, cid) for cid in cids))
@@ -127,15 +146,29 @@ async def test_teammates_who_submit_at_once_each_get_a_slot(machines, monkeypatc
 
 @pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
 async def test_interrupted_entry_is_resumed_although_an_earlier_command_ended_after_it(machines, monkeypatch):
-    async def enter_and_be_interrupted():
-        with patch.object(Registrar, "store", side_effect=InterruptedError), pytest.raises(InterruptedError):
-            await machine.enter(0, BEST)
-
     machine = machines[0]
     await join(machine, BAD)
-    interleave(monkeypatch, Registrar, "choose", enter_and_be_interrupted())
+    interleave(monkeypatch, Registrar, "choose", enter_until(machine, BEST, "store"))
     await machine.enter(0, GOOD)
     await machine.resume(0)
-    entries = await choose_entries(machine.open(0), machine.contest.tickets(0), 1, None, print)
-    counting = {cid for cid, counts in entries.items() if counts}
-    assert counting == {compute_cid(GOOD), compute_cid(BEST)}
+    assert await list_counting(machine) == {compute_cid(GOOD), compute_cid(BEST)}
+
+
+@pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
+async def test_entry_is_resumed_as_soon_as_it_has_a_ticket(machines):
+    machine = machines[0]
+    await join(machine, BAD)
+    await enter_until(machine, BEST, "register")
+    await machine.resume(0)
+    assert await list_counting(machine) == {compute_cid(BAD), compute_cid(BEST)}
+
+
+@pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
+async def test_submitting_another_file_warns_of_the_interrupted_one(machines):
+    machine = machines[0]
+    await join(machine, BAD)
+    for _attempt in range(2):
+        await enter_until(machine, BEST, "choose")
+    assert registration.UNFINISHED_ENTRY not in machine.warnings
+    await machine.enter(0, GOOD)
+    assert registration.UNFINISHED_ENTRY in machine.warnings

@@ -138,12 +138,19 @@ class PreferencesFile:
 
         self.modify(add_score)
 
+    def swap_pending(self, commitment: bytes) -> bytes | None:
+        """Make a commitment the pending one, and return the one that was pending before."""
+        return self.modify(lambda saved: replace(saved, pending=commitment)).pending
+
     def update(self, **changes: Any) -> None:
         """Set fields whose new values do not depend on the saved ones. Raises Invalid(BAD_TICKET)."""
         self.modify(lambda saved: replace(saved, **changes))
 
-    def modify(self, change: Callable[[Preferences], Preferences]) -> None:
-        """Change the preferences under a lock, because several commands may run at once. Raises Invalid(BAD_TICKET)."""
+    def modify(self, change: Callable[[Preferences], Preferences]) -> Preferences:
+        """Change the preferences, and return the previous ones. Raises Invalid(BAD_TICKET).
+
+        It holds a lock, because several commands may run at once.
+        """
         try:
             self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             with lock_folder(self._path.parent):
@@ -153,3 +160,4 @@ class PreferencesFile:
                     replace_file(self._path, encode(replace(changed, format=FORMAT)).encode(), mode=PRIVATE)
         except OSError as error:
             raise Invalid(Reason.BAD_TICKET, "cannot save the ticket", path=self._path, error=error.strerror) from error
+        return saved

@@ -189,7 +189,6 @@ class Registrar:
     async def _take_slot(self, ticket: Ticket, slots: int) -> None:
         """Score an entry, store it, and only then sign a choice, so that an interruption leaves the earlier entries."""
         own, place = ticket.commitment, (self._project_id, self._client.address)
-        self._file.update(pending=own)
         await show_join_code(self._client, self._project_id, self._file.load().join_code)
         await self.scores.try_post(ticket)
         views, errors = await fetch_views(self._reader, *place)

@@ -8,6 +8,7 @@ from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, ZarathustraError
@@ -49,6 +50,10 @@ TRUST_WARNING: Final = (
 CANNOT_ENCRYPT: Final = (
     "This competition or its relayers are from release 0.4.0, and take no encrypted entries. You must come back after "
     "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
+)
+UNFINISHED_ENTRY: Final = (
+    "Your previous submission has not finished, so it does not count yet. Unless that command is still running, submit "
+    "its file again: `submission resume` continues only the latest one."
 )
 
 
@@ -110,6 +115,7 @@ class Registered:
     has_lender: bool = False
     holders: tuple[str, ...] = ()
     counts: bool = True  # False if the account's other entries count in its place
+    pay_to: Address | None = None  # the wallet that gets the prize, if this submission named any
 
 
 async def offers_free_entry(reader: Reader, project_id: ProjectId) -> bool:
@@ -272,7 +278,16 @@ class _EntrySteps:
             has_lender=has_lender,
             holders=holders,
             counts=bool(self._facts.get("counts", True)),
+            pay_to=self._check_wallet(preferences),
         )
+
+    def _check_wallet(self, preferences: Preferences) -> Address | None:
+        """Return the wallet that this submission named, or with a warning the one that a later command has named."""
+        named, saved = self._options.pay_to, preferences.payee
+        if named is None or saved is None or saved.address == named or self._competition.phase.is_over:
+            return named
+        self._notify(build_warning(f"Another command has changed your wallet to {format_address(saved.address)}."))
+        return saved.address
 
     async def _prepare_upload(self, ticket: Ticket) -> bool:
         """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""
@@ -473,6 +488,8 @@ async def _register(
     await _validate_registration(client.reader, project_id, len(parameters))
     for rule in await fetch_weak_rules(client.reader, project_id):
         notify(build_warning(rule))
+    if may_lose_slot:  # before the ticket exists, because `resume` would take it for one that was replaced
+        await _mark_pending(client, tickets, known[0][1] if known else derived, notify)
     if is_new := not known:
         known = [tickets.create_once(derived, parameters, known=())]
     path, ticket = known[0]
@@ -483,6 +500,17 @@ async def _register(
             tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
     return ticket
+
+
+async def _mark_pending(client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify) -> None:
+    """Make this the entry that `resume` continues by invitation, and warn if that was another unfinished one."""
+    file = PreferencesFile(client.reader, client.address, tickets, ticket.project_id)
+    previous = file.swap_pending(ticket.commitment)
+    if previous in (None, ticket.commitment):
+        return
+    for earlier in list_tickets(client, tickets, ticket.project_id):
+        if earlier.commitment == previous and not await _is_registered(client.reader, earlier):
+            notify(build_warning(UNFINISHED_ENTRY))
 
 
 def _restore_file(tickets: TicketFolder, ticket: Ticket, parameters: bytes) -> None:

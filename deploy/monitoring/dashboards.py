@@ -26,13 +26,16 @@ def or_zero(query: str, service: str) -> str:
 
 
 def hourly(title: str, counter: str, by: str, description: str, *, zero_for: str = "") -> Panel:
-    """Build a panel of a counter's growth in the last hour, including a new series' first event, which `increase`
-    misses.
+    """Build a panel of a counter's growth in the last hour.
+
+    It adds up each minute's growth, because `increase` extrapolates, and misses the first events of every new pod.
 
     A counter of rare events has no series until the first one. Its panel shows 0 while the service `zero_for` is up, so
     an empty panel always means that metrics are missing.
     """
-    query = f"sum by ({by}) (({counter} unless {counter} offset 1h) or increase({counter}[1h]))"
+    current, previous = f"last_over_time({counter}[1m])", f"last_over_time({counter}[1h] offset 1m)"
+    growth = f"({current} - {previous} >= 0) or {current}"  # a new or restarted counter grew from 0
+    query = f"sum_over_time((sum by ({by}) ({growth}))[1h:1m])"
     if zero_for:
         query = or_zero(query, zero_for)
     legend = " ".join(f"{{{{{label}}}}}" for label in by.split(", "))
@@ -74,7 +77,8 @@ OPERATOR = Dashboard(
         "If not, why?": [
             Panel(
                 "Services that are not ready",
-                "Each line at 1 names a service, the dependency that it waits for, and the reason.",
+                "Each line at 1 names a service, the dependency that it waits for, and the reason. One more line "
+                "counts the services that are down, which the alert ServiceDown names.",
                 {
                     "{{instance}} {{dependency}} {{reason}}": or_zero(any_service("waiting_for"), "validator"),
                     "services that are down": SERVICES_DOWN,

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from deploy.monitoring.dashboards import SERVICES_DOWN
+from deploy.monitoring.dashboards import SERVICES_DOWN, hourly
 from tests.kit.alerts import ALERTS, ALERTS_FILE, FIRST_EVENTS, GONE, HISTORIES, JOB, Series, count
 
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
@@ -41,6 +41,25 @@ def test_dashboard_counts_failing_and_vanished_services_as_down(tmp_path: Path) 
         check = {"expr": SERVICES_DOWN, "eval_time": f"{STEPS}m", "exp_samples": samples}
         tests.append(build_test("ServiceDown", series, "m", is_firing=is_down) | {"promql_expr_test": [check]})
     (tmp_path / "panel.test").write_text(json.dumps({"tests": tests}))
+    run_promtool("test", "rules", tmp_path / "panel.test")
+
+
+@pytest.mark.parametrize(
+    ("pods", "events"),
+    [
+        pytest.param(["5x50 7x40"], 2, id="old pod"),
+        pytest.param(["_x40 3x50"], 3, id="first events"),
+        pytest.param(["_x40 3x10 4x5 stale", "_x60 1x30"], 5, id="replaced pod"),
+        pytest.param(["_x40 3x10 1x40"], 4, id="restarted process"),
+        pytest.param(["5x20 stale _x15 6x55"], 1, id="failed scrapes"),
+    ],
+)
+def test_hourly_panel_counts_each_event_once(tmp_path, pods, events):
+    (query,) = hourly("Events", "events_total", "type", "").queries.values()
+    series = [{"series": f'events_total{{instance="{pod}"}}', "values": values} for pod, values in enumerate(pods)]
+    check = {"expr": query, "eval_time": f"{STEPS}m", "exp_samples": [{"labels": "{}", "value": events}]}
+    test = {"interval": "1m", "input_series": series, "promql_expr_test": [check]}
+    (tmp_path / "panel.test").write_text(json.dumps({"tests": [test]}))
     run_promtool("test", "rules", tmp_path / "panel.test")
 
 

@@ -37,3 +37,7 @@ def test_only_a_shared_cluster_works_without_gateways():
 
 def test_one_funded_relayer_is_enough():
     assert checks.check_relayers({"a": None, "b": RelayerFunds("1 ETH", 9)}).state == "warning"
+
+
+def test_short_stop_of_the_chain_shows_in_the_age_of_its_latest_block():
+    assert "is 3 min 15 s old" in checks.check_chain(Progress(NOW - 195, 0, 0, None), NOW).summary

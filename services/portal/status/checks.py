@@ -23,14 +23,13 @@ LOW_WINNERS: Final = 3
 def check_chain(progress: Progress, now_s: int) -> StatusCheck:
     if progress.tip_s is None:
         return StatusCheck("chain", FAILING, "This website has not indexed a block yet.")
-    age = max(0, now_s - progress.tip_s)
-    text = f"The latest known block is {format_duration(age)} old."
-    if age > MAX_TIP_SECONDS:
+    if (age := now_s - progress.tip_s) > MAX_TIP_SECONDS:
         cause = "The chain has stopped, or this website's RPC node, indexer or Kafka has."
-        return StatusCheck("chain", FAILING, f"{text} {cause}")
+        return StatusCheck("chain", FAILING, f"The latest known block is {format_duration(age)} old. {cause}")
     if progress.paused_until_s > progress.tip_s:
         return StatusCheck("chain", FAILING, "The guardian has paused the contracts.")
-    return StatusCheck("chain", OK, f"{text} The contracts are not paused.")
+    limit = format_duration(MAX_TIP_SECONDS)  # not the age, because every change of a check clears the page cache
+    return StatusCheck("chain", OK, f"The latest block is at most {limit} old, and the contracts are not paused.")
 
 
 def check_quorum(chain: ChainStatus, online: Collection[OperatorId]) -> StatusCheck:

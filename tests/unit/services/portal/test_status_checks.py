@@ -39,5 +39,7 @@ def test_one_funded_relayer_is_enough():
     assert checks.check_relayers({"a": None, "b": RelayerFunds("1 ETH", 9)}).state == "warning"
 
 
-def test_short_stop_of_the_chain_shows_in_the_age_of_its_latest_block():
-    assert "is 3 min 15 s old" in checks.check_chain(Progress(NOW - 195, 0, 0, None), NOW).summary
+def test_passing_chain_check_states_its_limit_and_does_not_change_with_time():
+    fresh, older = (checks.check_chain(Progress(NOW - age, 0, 0, None), NOW) for age in (4, 195))
+    assert fresh == older
+    assert "at most 10 min old" in older.summary

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 
 from tests.kit.chain.competition import Contest
 from tests.kit.relayer import RunningRelayer
+from zarathustra.sdk.competitions.entrant.choosing import choose_entries
 from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, choose_payer, enter_competition
 from zarathustra.sdk.network.client import Client
@@ -44,6 +45,10 @@ class Entrants:
     async def enter(self, number: int, model: bytes, **options: Any) -> Registered:
         place = self.open(number), self.contest.tickets(number), 1
         return await self._serve(enter_competition(*place, model, EntryOptions(**options), self.notices.append))
+
+    async def choose(self, number: int, names: Sequence[str]) -> None:
+        place = self.open(number), self.contest.tickets(number), 1
+        await self._serve(choose_entries(*place, names, self.notices.append))
 
     async def resume(self, number: int, *, is_free: bool | None = None, seconds: float = 0) -> Position:
         place = self.open(number), self.contest.tickets(number), 1

@@ -17,8 +17,10 @@ from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.competitions.entrant import registrar, registration
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
-from zarathustra.sdk.competitions.entrant.leaving import Leaver
+from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_relayed_position
 from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
+from zarathustra.sdk.competitions.entrant.pending import UNFINISHED_ENTRY
+from zarathustra.sdk.competitions.entrant.positions import list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.host.invitations import invite
@@ -59,15 +61,15 @@ def open_preferences(machine: Entrants) -> PreferencesFile:
     return PreferencesFile(client.reader, client.address, machine.contest.tickets(0), 1)
 
 
-async def join(machine: Entrants, model: bytes) -> None:
+async def join(machine: Entrants, model: bytes, **options) -> None:
     owner = replace(machine.contest.owner, sign=lambda digest: sign_digest(ACCOUNTS[OWNER], digest))
-    await machine.enter(0, model, join_code=(await invite(owner, 1, 1))[0].code)
+    await machine.enter(0, model, join_code=(await invite(owner, 1, 1))[0].code, **options)
 
 
-async def enter_until(machine: Entrants, model: bytes, step: str) -> None:
+async def enter_until(machine: Entrants, model: bytes, step: str, **options) -> None:
     """Submit a model, and interrupt the command at a method of `Registrar`."""
     with patch.object(Registrar, step, side_effect=InterruptedError), pytest.raises(InterruptedError):
-        await machine.enter(0, model)
+        await machine.enter(0, model, **options)
 
 
 async def list_counting(machine: Entrants) -> set[str]:
@@ -159,16 +161,25 @@ async def test_entry_is_resumed_as_soon_as_it_has_a_ticket(machines):
     machine = machines[0]
     await join(machine, BAD)
     await enter_until(machine, BEST, "register")
+    client, folder = machine.open(0), machine.contest.tickets(0)
+    listed = await fetch_relayed_position(client.reader, folder, list_tickets(client, folder, 1))
+    assert listed.stage is Stage.UNREGISTERED
     await machine.resume(0)
+    assert any(notice.label == "resumes" and compute_cid(BEST) in notice.text for notice in machine.notices)
     assert await list_counting(machine) == {compute_cid(BAD), compute_cid(BEST)}
 
 
 @pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
-async def test_submitting_another_file_warns_of_the_interrupted_one(machines):
-    machine = machines[0]
-    await join(machine, BAD)
+@pytest.mark.parametrize("command", ["submit", "choose"])
+async def test_later_command_warns_of_an_interrupted_entry_and_names_its_wallet(machines, command):
+    machine, aborted = machines[0], b"\x88" * 20
+    await join(machine, BAD, **PAY_TO)
     for _attempt in range(2):
-        await enter_until(machine, BEST, "choose")
-    assert registration.UNFINISHED_ENTRY not in machine.warnings
-    await machine.enter(0, GOOD)
-    assert registration.UNFINISHED_ENTRY in machine.warnings
+        await enter_until(machine, BEST, "register", pay_to=aborted, must_encrypt=True)
+    assert UNFINISHED_ENTRY not in machine.warnings
+    if command == "submit":
+        await machine.enter(0, GOOD)
+    else:
+        await machine.choose(0, [])
+    assert UNFINISHED_ENTRY in machine.warnings
+    assert [notice.facts for notice in machine.notices if notice.label == "sets wallet"] == [{"pay_to": aborted}]

@@ -12,6 +12,7 @@ from zarathustra.relaying.history import EntryStatus
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.sdk.competitions.entrant.candidates import Picks, find_picks, list_held_by_all
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
+from zarathustra.sdk.competitions.entrant.pending import set_pending
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
@@ -103,7 +104,8 @@ class _Picker:
             await (await sign_in(self._client, relayer)).set_picks(self._project_id, picks)
 
         picks = Picks(picked, choose_sequence(find_picks(self._file.load(), views).sequence))
-        self._file.update(pinned=picked, pinned_at=picks.sequence, pending=None)
+        set_pending(*self._place, commitment=None)
+        self._file.update(pinned=picked, pinned_at=picks.sequence)
         _taken, refusals = await ask_relayers([view.client for view in views if view.release.takes_picks], send)
         errors = [*errors, *(one for one in refusals.values() if one.reason is not Reason.NOT_FOUND)]
         if errors or any(view.held and not view.release.takes_picks for view in views):

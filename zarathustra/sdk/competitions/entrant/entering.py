@@ -349,6 +349,7 @@ class Entrant:
     async def _register(self, entries: Entries) -> None:
         for ticket, registered_at in entries.registered_at.items():
             if not registered_at:
+                self._notify(Notice("resumes", f"another command's unfinished entry, {ticket.parameters_cid}"))
                 await self._registrar.register(ticket)
                 await self._registrar.register_copies(ticket)
 

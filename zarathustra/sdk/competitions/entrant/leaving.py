@@ -248,8 +248,8 @@ async def fetch_release_key(reader: Reader, project_id: ProjectId) -> bytes | No
 async def fetch_relayed_position(reader: Reader, folder: TicketFolder, tickets: Sequence[Ticket]) -> Position:
     """Read an account's position from the chain and the relayers, without sending anything."""
     project_id, account = tickets[0].project_id, tickets[0].contributor
-    entries = (await fetch_entries(reader, project_id, account, tickets)).without_replaced()
     preferences = PreferencesFile(reader, account, folder, project_id).load()
+    entries = (await fetch_entries(reader, project_id, account, tickets)).without_replaced(preferences.pending)
     position = entries.position if entries.has_prize else await fetch_class_position(reader, entries, preferences)
     if position.stage is not Stage.REGISTERED or not preferences.has_left:
         return position if position.claim else replace(position, is_free=preferences.is_free)

@@ -25,7 +25,7 @@ from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetc
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers, sign_in
-from zarathustra.sdk.submissions.retrying import Notify, build_warning
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 
 UPGRADE_WARNING: Final = (
     "Do not upgrade this account to a smart account (EIP-7702) before the competition ends. Its contracts are older "
@@ -160,6 +160,7 @@ class PrizeWallet:
         return informed, errors if self.file.load().is_changing_payee or not informed else []
 
     async def _send_from_account(self, payee: Payee) -> None:
+        self.notify(_announce(payee))
         views, _errors = await fetch_views(self.client.reader, self.project_id, self.client.address)
         try:
             await self.client.holdout.set_payee(self.project_id, self.client.address, payee)
@@ -180,6 +181,11 @@ class PrizeWallet:
         raise Retry(Reason.RELAYER_FAILED, "no relayer has put the wallet on chain yet")
 
 
+def _announce(payee: Payee) -> Notice:
+    """Name the wallet that is being sent, because the command that saved it may have been aborted."""
+    return Notice("sets wallet", f"{format_address(payee.address)}, your latest --pay-to", {"pay_to": payee.address})
+
+
 def needs_withdrawal(client: Client, view: RelayerView) -> bool:
     """Return whether a relayer or its market is from 0.4.0, and takes a signed withdrawal instead of a payee."""
     market_takes_payees = client.reader.deployment.get_release(view.project_id).has_payer_claims
@@ -188,6 +194,8 @@ def needs_withdrawal(client: Client, view: RelayerView) -> bool:
 
 async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: Notify) -> None:
     """Tell one relayer where to send the prize. Raises Invalid(BAD_ARGUMENT) if it has a later, different wallet."""
+    if not view.pays(payee.address):
+        notify(_announce(payee))
     asks_code = not client.reader.deployment.get_release(view.project_id).tries_ecdsa_first
     if needs_withdrawal(client, view):
         await authorize_withdrawal(client, view.client, view.project_id, payee.address)

@@ -138,10 +138,6 @@ class PreferencesFile:
 
         self.modify(add_score)
 
-    def swap_pending(self, commitment: bytes) -> bytes | None:
-        """Make a commitment the pending one, and return the one that was pending before."""
-        return self.modify(lambda saved: replace(saved, pending=commitment)).pending
-
     def update(self, **changes: Any) -> None:
         """Set fields whose new values do not depend on the saved ones. Raises Invalid(BAD_TICKET)."""
         self.modify(lambda saved: replace(saved, **changes))

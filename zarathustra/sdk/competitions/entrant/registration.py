@@ -3,7 +3,6 @@
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
 from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
@@ -27,6 +26,7 @@ from zarathustra.sdk.competitions.entrant.leaving import Leaver, fetch_release_k
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels, is_intact
 from zarathustra.sdk.competitions.entrant.notes import send_note
 from zarathustra.sdk.competitions.entrant.payee import PrizeWallet
+from zarathustra.sdk.competitions.entrant.pending import set_pending
 from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_registration, list_tickets
 from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
@@ -50,10 +50,6 @@ TRUST_WARNING: Final = (
 CANNOT_ENCRYPT: Final = (
     "This competition or its relayers are from release 0.4.0, and take no encrypted entries. You must come back after "
     "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
-)
-UNFINISHED_ENTRY: Final = (
-    "Your previous submission has not finished, so it does not count yet. Unless that command is still running, submit "
-    "its file again: `submission resume` continues only the latest one."
 )
 
 
@@ -184,7 +180,7 @@ class _EntrySteps:
         self._options = options
         self._is_open = competition.phase is Phase.REGISTRATION
         self._facts: dict[str, object] = {}  # of all notices so far
-        self._notify = partial(_collect_facts, self._facts, skip_repeats(notify))
+        self._report = skip_repeats(notify)
         self._file = PreferencesFile(client.reader, client.address, tickets, project_id)
         self._wallet = PrizeWallet(client, self._file, project_id, self._notify)
         acts_alone = options.is_free is False and options.pay_to is None
@@ -306,10 +302,11 @@ class _EntrySteps:
         )
         return True
 
-
-def _collect_facts(facts: dict[str, object], notify: Notify, notice: Notice) -> None:
-    facts.update(notice.facts)
-    notify(notice)
+    def _notify(self, notice: Notice) -> None:
+        self._facts.update(notice.facts)
+        is_in_summary = "pay_to" in notice.facts and self._options.pay_to is not None
+        if not is_in_summary:
+            self._report(notice)
 
 
 async def save_rule(reader: Reader, file: PreferencesFile, project_id: ProjectId) -> None:
@@ -489,7 +486,7 @@ async def _register(
     for rule in await fetch_weak_rules(client.reader, project_id):
         notify(build_warning(rule))
     if may_lose_slot:  # before the ticket exists, because `resume` would take it for one that was replaced
-        await _mark_pending(client, tickets, known[0][1] if known else derived, notify)
+        set_pending(client, tickets, project_id, notify, (known[0][1] if known else derived).commitment)
     if is_new := not known:
         known = [tickets.create_once(derived, parameters, known=())]
     path, ticket = known[0]
@@ -500,17 +497,6 @@ async def _register(
             tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
     return ticket
-
-
-async def _mark_pending(client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify) -> None:
-    """Make this the entry that `resume` continues by invitation, and warn if that was another unfinished one."""
-    file = PreferencesFile(client.reader, client.address, tickets, ticket.project_id)
-    previous = file.swap_pending(ticket.commitment)
-    if previous in (None, ticket.commitment):
-        return
-    for earlier in list_tickets(client, tickets, ticket.project_id):
-        if earlier.commitment == previous and not await _is_registered(client.reader, earlier):
-            notify(build_warning(UNFINISHED_ENTRY))
 
 
 def _restore_file(tickets: TicketFolder, ticket: Ticket, parameters: bytes) -> None:

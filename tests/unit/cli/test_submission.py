@@ -9,7 +9,9 @@ import pytest
 from click.testing import CliRunner
 
 from tests.kit.chain.deployment import build_record
+from zarathustra.cli.context import Steps
 from zarathustra.cli.contributor import follow, listing, session
+from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.submission import submission
 from zarathustra.cli.errors import describe_error
 from zarathustra.core.competition import Phase, Stage, TaskKind
@@ -19,6 +21,7 @@ from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, Submiss
 from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.submissions.flow import Standing
+from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -87,6 +90,12 @@ def test_interrupted_entrant_is_told_once_to_submit_the_file_again(tmp_path, mon
     facts = session.Session(NetworkFile(("http://node",), "http://store", record).network, key, folder).explain()
     assert [entry["stage"] for entry in facts] == ["registered", "registered"]
     assert capsys.readouterr().err.count("submit it again") == 1
+
+
+def test_wallet_is_the_only_step_that_json_commands_print_on_standard_error(capsys):
+    for notice in (Notice("picked", "1"), Notice("sets wallet", "0x88", {"pay_to": b"\x88"})):
+        print_notice(Steps(as_json=True), notice)
+    assert capsys.readouterr() == ("", "sets wallet     0x88\n")
 
 
 def test_useless_model_is_not_blamed_on_the_metric() -> None:

@@ -20,7 +20,9 @@ def print_notice(steps: Steps, notice: Notice) -> None:
     text = wrap(notice.text, indent=INDENT)
     if not notice.is_warning:
         steps.add(notice.label, text, **notice.facts)
-        return
+        could_hide_wallet = steps.as_json and "pay_to" in notice.facts  # not every command prints its steps' document
+        if not could_hide_wallet:
+            return
     with suppress(OSError):  # a closed terminal must not end a command that holds a bond
         click.echo(f"{notice.label:<{INDENT}}{text}", err=True)
 

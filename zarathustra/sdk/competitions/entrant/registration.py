@@ -51,6 +51,10 @@ CANNOT_ENCRYPT: Final = (
     "This competition or its relayers are from release 0.4.0, and take no encrypted entries. You must come back after "
     "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
 )
+KEPT_WALLET: Final = (
+    "This error does not undo --pay-to, so a prize for any of your entries can go to {wallet}. To change that, "
+    "resubmit a registered entry with another wallet."
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -145,17 +149,18 @@ async def enter_competition(
     steps = _EntrySteps(client, tickets, project_id, competition, options, notify)
 
     await steps.validate_options()
-    await steps.save_options(compute_cid(model))
-    ticket = await steps.register(model)
-    await steps.set_name()
-    placement, predictions_hash = await steps.score(ticket)
-    try:
-        holders = await steps.leave_with_relayers(ticket)
-        await steps.send_note(ticket, predictions_hash)
-        await steps.confirm_wallet()
-    except ZarathustraError:
-        await steps.subscribe()  # this entrant must come back, so it needs the reminders most
-        raise
+    with steps.explain_kept_wallet():
+        await steps.save_options(compute_cid(model))
+        ticket = await steps.register(model)
+        await steps.set_name()
+        placement, predictions_hash = await steps.score(ticket)
+        try:
+            holders = await steps.leave_with_relayers(ticket)
+            await steps.send_note(ticket, predictions_hash)
+            await steps.confirm_wallet()
+        except ZarathustraError:
+            await steps.subscribe()  # this entrant must come back, so it needs the reminders most
+            raise
     subscribed = await steps.subscribe(holders)
     return await steps.summarize(ticket, placement, holders, subscribed)
 
@@ -204,6 +209,17 @@ class _EntrySteps:
             await validate_join_code(self._client, self._project_id, options.join_code, saved=saved)
         elif options.join_code:
             raise Invalid(Reason.BAD_ARGUMENT, f"project {self._project_id} is open to everybody, so leave out --join")
+
+    @contextmanager
+    def explain_kept_wallet(self) -> Iterator[None]:
+        """Add to an error that the named wallet stays. A relayer may have its signature, so it cannot be taken back."""
+        try:
+            yield
+        except ZarathustraError as error:
+            payee = self._file.load().payee
+            if payee is not None and payee.address == self._options.pay_to:
+                error.add_note(KEPT_WALLET.format(wallet=format_address(payee.address)))
+            raise
 
     async def save_options(self, cid: Cid) -> None:
         """Save the entrant's wishes before anything is sent, so that `resume` can finish an interrupted submission."""

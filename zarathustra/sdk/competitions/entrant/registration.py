@@ -53,7 +53,7 @@ CANNOT_ENCRYPT: Final = (
 )
 KEPT_WALLET: Final = (
     "This error does not undo --pay-to, so a prize for any of your entries can go to {wallet}. To change that, "
-    "resubmit a registered entry with another wallet."
+    "resubmit the file of an entry that counts, with another wallet."
 )
 
 
@@ -320,8 +320,8 @@ class _EntrySteps:
 
     def _notify(self, notice: Notice) -> None:
         self._facts.update(notice.facts)
-        is_in_summary = "pay_to" in notice.facts and self._options.pay_to is not None
-        if not is_in_summary:
+        summary_names_wallet = self._options.pay_to is not None and not self._competition.is_released
+        if not (summary_names_wallet and "pay_to" in notice.facts):
             self._report(notice)
 
 

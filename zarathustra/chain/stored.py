@@ -59,7 +59,7 @@ class OperatorRecord:
 class StoredProject:
     """ModelSubmission's `Project` struct: a project's on-chain state, without the CIDs that only events have.
 
-    `baseline_score` and `rewards_paid` are 0 unless the reward rule is LINEAR.
+    `baseline_score` and `rewards_paid` are 0 if the reward rule is FIXED.
     """
 
     status: ProjectStatus

@@ -71,11 +71,13 @@ class Need(IntEnum):
 class RewardRule(IntEnum):
     """How a winner's reward is computed. Append-only.
 
-    FIXED pays `max_reward`, and LINEAR pays `min(max_reward, reward_rate × gain_lower_bound)`.
+    FIXED pays `max_reward`, and LINEAR pays `min(max_reward, reward_rate × gain_lower_bound)`. CAPPED pays as
+    LINEAR does, but limits the sum of all rewards by the progress since the baseline.
     """
 
     FIXED = 0
     LINEAR = 1
+    CAPPED = 2
 
 
 @dataclass(frozen=True)
@@ -91,7 +93,7 @@ class ProjectParams:
     budget: Wei  # pays the evaluation fees that the owner owes
     reward_rule: RewardRule
     max_reward: Wei
-    reward_rate: Wei  # LINEAR: amount per 10⁻⁶ of gain_lower_bound
+    reward_rate: Wei  # amount per 10⁻⁶ of gain_lower_bound, unless the rule is FIXED
     bond: Wei
     fee: Wei
     min_gain: Micro

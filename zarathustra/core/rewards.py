@@ -1,0 +1,85 @@
+"""The reward for a verdict. This mirrors `Rewards.sol`, and is the only copy of its formula in Python.
+
+A test compares a model only with the champion, and can miss a rare failure. A contributor could therefore hide one in
+each of many small wins, and then sell their repair. The rule CAPPED stops that: after any win except the first, all
+rewards total at most the price of the winner's progress since the baseline, plus an allowance for the test's noise.
+"""
+
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+from zarathustra.core.project import RewardRule
+from zarathustra.core.types import Wei
+
+ALLOWANCE_PERCENT: Final = 10  # of the maximum reward
+
+
+class RewardTerms(Protocol):
+    """The terms that turn a gain into a reward, as in `Terms`, `ProjectParams` and `StoredProject`."""
+
+    @property
+    def reward_rule(self) -> RewardRule: ...
+    @property
+    def reward_rate(self) -> int: ...
+    @property
+    def max_reward(self) -> int: ...
+    @property
+    def min_gain(self) -> int: ...
+
+
+@dataclass(frozen=True)
+class RewardSchedule:
+    """`RewardTerms` without the rest of a project."""
+
+    reward_rule: RewardRule
+    reward_rate: int
+    max_reward: int
+    min_gain: int = 1
+
+
+@dataclass(frozen=True)
+class Ledger:
+    """The state that the cap depends on: the baseline's on-chain score, and all rewards so far, withheld ones too."""
+
+    baseline_score: int = 0
+    rewards_paid: int = 0
+
+
+def compute_reward(terms: RewardTerms, gain: int, *, guaranteed: int = 0, unpaid: int | None = None) -> Wei:
+    """Return the reward for a proven gain, or 0 if the model does not win.
+
+    `guaranteed` is a competition's guaranteed part, and `unpaid` is the result of `compute_unpaid`.
+    """
+    if gain < terms.min_gain:
+        return Wei(0)
+    if terms.reward_rule is RewardRule.FIXED:
+        return Wei(terms.max_reward)
+    reward = min(guaranteed + terms.reward_rate * gain, terms.max_reward)
+    if unpaid is None:
+        return Wei(reward)
+    return Wei(0 if is_paid_for(terms, unpaid) else min(reward, unpaid))
+
+
+def compute_min_reward(terms: RewardTerms) -> Wei:
+    """Return the reward of the smallest win."""
+    return compute_reward(terms, terms.min_gain)
+
+
+def compute_unpaid(terms: RewardTerms, ledger: Ledger, score: int) -> Wei | None:
+    """Return the most that the cap lets a model with this score earn, or None if no cap applies."""
+    # Every win pays something, so the baseline is the champion exactly while nothing is paid. A win against the
+    # baseline needs no cap, because both models run on the same data.
+    if terms.reward_rule is not RewardRule.CAPPED or ledger.rewards_paid == 0:
+        return None
+    price = terms.reward_rate * (score - ledger.baseline_score)
+    return Wei(max(0, price + compute_allowance(terms) - ledger.rewards_paid))
+
+
+def compute_allowance(terms: RewardTerms) -> Wei:
+    """Return how far the rewards may exceed the measured progress, since each score comes from another seed."""
+    return Wei(terms.max_reward * ALLOWANCE_PERCENT // 100)
+
+
+def is_paid_for(terms: RewardTerms, unpaid: int | None) -> bool:
+    """Return whether the cap leaves less than the smallest reward, which turns a proven gain into NOT_IMPROVED."""
+    return unpaid is not None and unpaid < compute_min_reward(terms)

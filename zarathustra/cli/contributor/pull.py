@@ -5,7 +5,7 @@ from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FOLDER, ID, Steps, echo_json, json_option, network_option
+from zarathustra.cli.context import FOLDER, ID, Steps, champion_option, echo_json, json_option, network_option
 from zarathustra.cli.contributor.notices import print_engine_warning, print_notice
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
@@ -17,9 +17,10 @@ from zarathustra.sdk.training.starter_kit import pull_project
 @click.command()
 @click.argument("project_id", type=ID)
 @click.argument("folder", type=FOLDER, required=False)
+@champion_option
 @json_option
 @network_option
-def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) -> None:
+def pull(network: Network, project_id: int, folder: Path | None, as_json: bool, champion: int | None = None) -> None:
     """Download a project's files into FOLDER, by default `project-PROJECT_ID`.
 
     Start with brief.md, which explains the rules and the other files: data/ and sample_submission.csv in a competition
@@ -31,7 +32,9 @@ def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) 
     chosen = folder or Path(f"project-{project_id}")
     notify = partial(print_notice, Steps(as_json=as_json))
     with showing_progress(f"downloading project {project_id}"):
-        paths = read(network, lambda reader: pull_project(reader, ProjectId(project_id), chosen, notify))
+        paths = read(
+            network, lambda reader: pull_project(reader, ProjectId(project_id), chosen, notify, champion=champion)
+        )
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     files = [str(path) for path in paths]
     if as_json:

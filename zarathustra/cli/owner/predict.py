@@ -9,7 +9,7 @@ from typing import Final
 
 import click
 
-from zarathustra.cli.context import ID, NEW_FILE, PathType, optional_network_option
+from zarathustra.cli.context import ID, NEW_FILE, PathType, champion_option, optional_network_option
 from zarathustra.cli.extras import require_package
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
@@ -33,10 +33,17 @@ force_option: Final = click.option("--force", is_flag=True, help="Overwrite the 
 @click.argument("data", type=click.Path(exists=True, path_type=Path))
 @click.option("--output", type=NEW_FILE, help="The CSV file to write. By default, standard output.")
 @click.option("--keep", multiple=True, metavar="COLUMN", help="Copy a column, such as an id. Can be repeated.")
+@champion_option
 @force_option
 @optional_network_option
 def predict(
-    network: Network | None, project: str, data: Path, output: Path | None, keep: tuple[str, ...], force: bool
+    network: Network | None,
+    project: str,
+    data: Path,
+    output: Path | None,
+    keep: tuple[str, ...],
+    force: bool,
+    champion: int | None = None,
 ) -> None:
     """Predict the target for each row of DATA with a project's champion.
 
@@ -45,7 +52,7 @@ def predict(
     """
     # The rows are collected on disk, so that an error in the last one leaves no partial output.
     with _reserve_output_file(output, force) if output else nullcontext() as write, TemporaryFile() as collected:
-        rows, warnings = write_predictions(_open_model(network, project), data, collected, keep=keep)
+        rows, warnings = write_predictions(_open_model(network, project, champion), data, collected, keep=keep)
         for warning in warnings:
             _print_to_stderr("warning", warning)
         collected.seek(0)
@@ -62,21 +69,24 @@ def predict(
 @click.argument("project")
 @click.argument("output", type=PathType(path_type=Path))
 @click.option("--hugging-face", is_flag=True, help="Write a folder with the weights or the adapter, and a model card.")
+@champion_option
 @force_option
 @optional_network_option
-def export(network: Network | None, project: str, output: Path, hugging_face: bool, force: bool) -> None:
+def export(
+    network: Network | None, project: str, output: Path, hugging_face: bool, force: bool, champion: int | None = None
+) -> None:
     """Write a project's champion to OUTPUT, as ONNX or as a folder for Hugging Face.
 
     PROJECT is a project's id or, for ONNX, a local project folder. The ONNX file includes the preprocessing. A model of
     sentences takes token ids, so its tokenizer is written beside it: model.tokenizer.json for model.onnx.
     """
     if hugging_face:
-        _export_for_hub(network, project, output, force)
+        _export_for_hub(network, project, output, force, champion)
     else:
-        _export_onnx(network, project, output, force)
+        _export_onnx(network, project, output, force, champion)
 
 
-def _export_for_hub(network: Network | None, project: str, folder: Path, force: bool) -> None:
+def _export_for_hub(network: Network | None, project: str, folder: Path, force: bool, champion: int | None) -> None:
     if not project.isdigit():
         raise click.BadParameter(
             "the score and the credits are on chain, so pass the project's id", param_hint="PROJECT"
@@ -88,21 +98,21 @@ def _export_for_hub(network: Network | None, project: str, folder: Path, force: 
             Reason.FILE_EXISTS, "the folder is not empty; add --force to overwrite its model and card", path=folder
         )
     project_id = ProjectId(ID.convert(project, None, None))
-    files, description = read(_require_network(network), lambda reader: fetch_hub_files(reader, project_id))
+    files, description = read(_require_network(network), lambda reader: fetch_hub_files(reader, project_id, champion))
     _print_to_stderr("model", description)
     for name, content in files.items():
         write_file(folder / name, content)
         _print_to_stderr("wrote", str(folder / name))
 
 
-def _export_onnx(network: Network | None, project: str, output: Path, force: bool) -> None:
+def _export_onnx(network: Network | None, project: str, output: Path, force: bool, champion: int | None) -> None:
     if output.is_dir():
         raise click.BadParameter(
             f"{str(output)!r} is a directory: name a file, or add --hugging-face", param_hint="OUTPUT"
         )
     require_package("onnx")
     with _reserve_output_file(output, force) as write:
-        predictor = _open_model(network, project)
+        predictor = _open_model(network, project, champion)
         content, beside = predictor.to_onnx(), output.with_suffix(".tokenizer.json")
         if tokenizer := predictor.tokenizer:
             with _reserve_output_file(beside, force) as write_tokenizer:
@@ -123,7 +133,7 @@ def _reserve_output_file(path: Path, force: bool) -> AbstractContextManager[Writ
     return reserve_file(path, is_overwriting=force)
 
 
-def _open_model(network: Network | None, project: str) -> Predictor:
+def _open_model(network: Network | None, project: str, champion: int | None) -> Predictor:
     """Load the model of a project, given by its id or its local folder, and print the model's description.
 
     An argument of only digits is always read as a project id. To pass a folder named 7, write ./7.
@@ -131,10 +141,12 @@ def _open_model(network: Network | None, project: str) -> Predictor:
     if not project.isdigit():
         if not Path(project).is_dir():
             raise click.BadParameter(f"{project!r} is neither a project id nor a folder", param_hint="PROJECT")
+        if champion is not None:
+            raise click.UsageError("a folder holds only one model, so --champion needs the project's id")
         predictor = load_predictor(Path(project))
     else:
         project_id = ProjectId(ID.convert(project, None, None))
-        predictor = read(_require_network(network), lambda reader: fetch_predictor(reader, project_id))
+        predictor = read(_require_network(network), lambda reader: fetch_predictor(reader, project_id, champion))
     _print_to_stderr("model", predictor.description)
     return predictor
 

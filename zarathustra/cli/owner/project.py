@@ -90,6 +90,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
     from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.competitions.score_values import add_values
+    from zarathustra.sdk.projects.champions import review_champions
     from zarathustra.sdk.projects.engines import fetch_engine_warning
     from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure  # loads numpy
 
@@ -105,16 +106,22 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         return listing, measure, claims, await describe_luck(reader, project, measure), warnings
 
     found, measure, claims, luck, warnings = read(network, fetch_project_details)
-    for warning in filter(None, warnings):
+    review = read(network, lambda reader: review_champions(reader, found.project_id))
+    for warning in filter(None, [*warnings, review.warning]):
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
         document = read(network, lambda reader: _fetch_document(reader, found))
-        echo_json(add_values({**document, "claims": claims, "luck": luck or None}, measure))
+        champions = {"earlier_champions": review.earlier, "fallback_champion": review.fallback}
+        echo_json(add_values({**document, **champions, "claims": claims, "luck": luck or None}, measure))
     elif found.competition:
         _show_competition(network, found, found.competition, measure, claims, luck)
     else:
         periods = read(network, lambda reader: _describe_periods(reader, found))
         details = read(network, lambda reader: _describe_continuous(reader, found, measure))
+        if review.earlier:
+            details["past champions"] = ", ".join(
+                f"{champion.index} ({measure.format_value(champion.average(measure))})" for champion in review.earlier
+            )
         _echo_project(found, details | periods)
         click.echo()
         names = ("#", "status", "outcome", "champion", "challenger", "gain at least")

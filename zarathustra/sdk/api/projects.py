@@ -47,10 +47,12 @@ from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leader
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
 from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_up
 from zarathustra.sdk.evaluation.dry_runs import Trial
-from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
-from zarathustra.sdk.projects.download import fetch_artefacts, fetch_files
+from zarathustra.sdk.projects.champions import select_champion
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.download import fetch_artefacts, name_files
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.terms import MAX_COUNT
 from zarathustra.sdk.projects.updates import Update, fetch_updates
@@ -112,18 +114,30 @@ class ProjectHandle:
         if project.status is not ProjectStatus.OPEN:
             raise Invalid(Reason.WRONG_PHASE, f"project {self.project_id} is {project.status.name.lower()}, not open")
 
-    def pull(self) -> Mapping[str, bytes]:
-        """Download the architecture, evaluator, training data, metadata and champion, and return them by file name."""
-        self._record_champion()
-        return self.network.read(lambda reader: fetch_files(reader, self.project_id))
+    def pull(self, *, champion: int | None = None) -> Mapping[str, bytes]:
+        """Download the architecture, evaluator, training data, metadata and champion, and return them by file name.
 
-    def _record_champion(self) -> None:
-        self.network.read(lambda reader: fetch_champion_record(reader, self.project_id)).save()
+        Args:
+            champion: The submission number of an earlier champion to get instead. The baseline is 0.
+        """
+        return name_files(self._download(champion, attachments=True))
 
-    def pull_to(self, folder: str | PathLike[str]) -> Path:
+    def _download(self, champion: int | None, *, attachments: bool) -> Artefacts:
+        async def fetch(reader: Reader) -> Artefacts:
+            index = await select_champion(reader, self.project_id, champion)
+            (await fetch_champion_record(reader, self.project_id, index)).save()
+            return await fetch_artefacts(reader, self.project_id, attachments=attachments, champion=index)
+
+        return self.network.read(fetch)
+
+    def pull_to(self, folder: str | PathLike[str], *, champion: int | None = None) -> Path:
         """Download the project into a folder, with its rules and a training script, as `project pull` does.
 
         Pulling a continuous project into the same folder again updates the champion, and keeps your files.
+
+        Args:
+            folder: A new or empty folder, or one to which you have pulled this project.
+            champion: The submission number of an earlier champion to get instead. The baseline is 0.
 
         Returns:
             The folder. A project that was built from a table has its training rows there as a CSV file and, if its
@@ -132,7 +146,7 @@ class ProjectHandle:
         Raises:
             Invalid: The folder holds anything else.
         """
-        self.network.read(lambda reader: pull_project(reader, self.project_id, Path(folder)))
+        self.network.read(lambda reader: pull_project(reader, self.project_id, Path(folder), champion=champion))
         return Path(folder)
 
     def convert(self, model: Any) -> bytes:
@@ -514,25 +528,29 @@ class ProjectHandle:
         budget = RelayerBudget(entrants, max_relayer_price, top_up)
         return self.network.act(lambda client, _tickets: pay_relayers(client, self.project_id, budget))
 
-    def load_champion(self) -> "Predictor":
-        """Download the best model so far, ready to predict raw rows. Until a submission wins, it is the baseline."""
+    def load_champion(self, *, champion: int | None = None) -> "Predictor":
+        """Download the best model so far, ready to predict raw rows. Until a submission wins, it is the baseline.
+
+        Args:
+            champion: The submission number of an earlier champion to get instead. The baseline is 0.
+        """
         from zarathustra.sdk.inference.loading import fetch_predictor
 
-        return self.network.read(lambda reader: fetch_predictor(reader, self.project_id))
+        return self.network.read(lambda reader: fetch_predictor(reader, self.project_id, champion))
 
-    def load_champion_into(self, module: ModuleT) -> ModuleT:
+    def load_champion_into(self, module: ModuleT, *, champion: int | None = None) -> ModuleT:
         """Download the champion's weights into a torch module, and return the module in evaluation mode.
 
         Args:
             module: An instance of the class that the owner passed to `create_continuous`.
+            champion: The submission number of an earlier champion to get instead. The baseline is 0.
 
         Raises:
-            Invalid: The module does not fit the project.
+            Invalid: The module does not fit the project, or that submission was never the champion.
         """
         from zarathustra.converters.modules import load_weights
 
-        self._record_champion()
-        files = self.network.read(lambda reader: fetch_artefacts(reader, self.project_id, attachments=False))
+        files = self._download(champion, attachments=False)
         load_weights(module, files.architecture, files.parameters, files.base)
         return module.eval()
 

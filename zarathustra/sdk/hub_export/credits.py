@@ -40,15 +40,17 @@ class Provenance:
     predecessors: Sequence[Predecessor]
 
 
-async def fetch_provenance(reader: Reader, project_id: ProjectId, spec: ProjectSpec) -> Provenance:
-    """Return the current champion's provenance. Raises Invalid(WRONG_PHASE) if it has no verified score."""
+async def fetch_provenance(
+    reader: Reader, project_id: ProjectId, spec: ProjectSpec, index: SubmissionIndex
+) -> Provenance:
+    """Return a champion's provenance. Raises Invalid(WRONG_PHASE) if it has no verified score."""
     project = await reader.market.fetch_stored_project(project_id)
-    index, winners = project.champion_index, await reader.market.fetch_winners(project_id)
+    winners = await reader.market.fetch_winners(project_id)
     champion = await reader.market.fetch_submission(project_id, index)
     if index != BASELINE_INDEX and index not in winners:
         raise Invalid(Reason.WRONG_PHASE, "a dispute has overturned the champion's result, so it has no verified score")
     if index == BASELINE_INDEX and spec.is_competition:
-        raise Invalid(Reason.WRONG_PHASE, "this competition has no winner, so no model has a verified score")
+        raise Invalid(Reason.WRONG_PHASE, "a competition's baseline has no verified score: only a winner has")
     if champion.outcome not in (Outcome.IMPROVED, Outcome.NOT_IMPROVED):
         raise Invalid(Reason.WRONG_PHASE, "operators have not scored the baseline, so it has no verified score")
     return Provenance(
@@ -60,7 +62,7 @@ async def fetch_provenance(reader: Reader, project_id: ProjectId, spec: ProjectS
         champion=champion,
         status=await fetch_description(reader, project_id, index),
         is_gated=await reader.market.find_gate(project_id) is not None,
-        winners={number: winner for number, winner in winners.items() if number <= index},  # one may have won since
+        winners={number: winner for number, winner in winners.items() if number <= index},
         predecessors=await _fetch_predecessors(reader, project_id, spec.metadata.predecessor),
     )
 

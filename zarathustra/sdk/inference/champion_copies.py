@@ -53,7 +53,8 @@ class ChampionCopy:
         return self._folder / f"{cid}.{hashlib.sha256(content).hexdigest()}"
 
 
-def locate_champion_copy(deployment: Deployment, project_id: ProjectId) -> Path:
+def locate_champion_copy(deployment: Deployment, project_id: ProjectId, champion: int | None = None) -> Path:
     """Return the folder for a project's copies. Raises Invalid(BAD_SETTING) if the user has no home folder."""
     market = deployment.get_market(project_id).address
-    return find_folder() / "champions" / f"{deployment.chain_id}-{market.hex()[:8]}-{project_id}"
+    suffix = "" if champion is None else f"-{champion}"  # an earlier champion must not replace the current one's copy
+    return find_folder() / "champions" / f"{deployment.chain_id}-{market.hex()[:8]}-{project_id}{suffix}"

@@ -34,6 +34,7 @@ from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champ
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
+from zarathustra.sdk.projects.champions import select_champion
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.folder import (
@@ -48,17 +49,17 @@ from zarathustra.sdk.projects.folder import (
 from zarathustra.telemetry.log import get_logger
 
 
-async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
-    """Return the project's current champion, which is the baseline until a submission has won.
+async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int | None = None) -> Predictor:
+    """Return an earlier `champion`, or the current one, which is the baseline until a submission has won.
 
     Its files are kept in the user's configuration folder, so a later call works even if the network has lost them.
     Raises Retry(UNAVAILABLE) when nobody serves a file, and Invalid when a file is malformed.
     """
     try:
-        copy = ChampionCopy(locate_champion_copy(reader.deployment, project_id), reader.artefacts)
+        copy = ChampionCopy(locate_champion_copy(reader.deployment, project_id, champion), reader.artefacts)
     except Invalid:  # there is no home folder, as in some containers
-        return await _fetch_champion(reader, project_id)
-    predictor = await _fetch_champion(replace(reader, artefacts=cast("NetworkFiles", copy)), project_id)
+        return await _fetch_champion(reader, project_id, champion)
+    predictor = await _fetch_champion(replace(reader, artefacts=cast("NetworkFiles", copy)), project_id, champion)
     try:
         copy.save()
     except OSError as error:
@@ -66,16 +67,17 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
     return predictor
 
 
-async def _fetch_champion(reader: Reader, project_id: ProjectId) -> Predictor:
+async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> Predictor:
+    index = await select_champion(reader, project_id, champion)
     project = await reader.market.fetch_project(project_id)
-    parameters_cid = await reader.market.fetch_parameters_cid(project_id, project.champion_index)
+    parameters_cid = await reader.market.fetch_parameters_cid(project_id, index)
     spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)
     parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
     document, preprocessing = spec.get_file("architecture"), spec.get_file("preprocessing")
     predictor = Predictor(
         *read_model(spec.architecture, parameters, await fetch_referenced_file(reader, document)),
         _parse_model_preprocessing(preprocessing) if preprocessing else None,
-        await fetch_description(reader, project_id, project.champion_index),
+        await fetch_description(reader, project_id, index),
     )
     with suppress(Retry, Invalid):  # the training rows only improve the warnings
         if isinstance(predictor.preprocessing, RawPreprocessing):
@@ -102,15 +104,17 @@ def _parse_model_preprocessing(raw: bytes) -> Supervised | TextPreprocessing:
 
 async def fetch_description(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> str:
     """Say which submission the champion is, and whether its result can still be overturned."""
+    is_current = index == (await reader.market.fetch_stored_project(project_id)).champion_index
     if index == BASELINE_INDEX:
-        return f"the baseline of project {project_id}; no submission has beaten it"
+        return f"the baseline of project {project_id}" + ("; no submission has beaten it" if is_current else "")
     reward = await reader.market.fetch_withheld(project_id, index)
     until = await describe_block(reader.rpc, reward.until)
     caveats = {
         RewardStatus.WITHHELD: f"; its reward is withheld, and can be disputed until block {until}",
         RewardStatus.DISPUTED: "; its result is disputed, and may be overturned",
     }
-    return f"submission {index}, the champion of project {project_id}{caveats.get(reward.status, '')}"
+    role = "the champion" if is_current else "an earlier champion"
+    return f"submission {index}, {role} of project {project_id}{caveats.get(reward.status, '')}"
 
 
 def load_predictor(folder: str | PathLike[str]) -> Predictor:

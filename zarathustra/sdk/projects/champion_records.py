@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.types import Cid, ProjectId
+from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.sdk.network.client import Reader
 from zarathustra.system.config_folder import list_records, read_record, save_record
 from zarathustra.telemetry.log import get_logger
@@ -40,10 +40,14 @@ class ChampionRecord:
         return Outcome.__members__.get(outcome) if champion == self.champion else None
 
 
-async def fetch_champion_record(reader: Reader, project_id: ProjectId) -> ChampionRecord:
-    """Identify the current champion. Call this before downloading it, so that a change in between is noticed later."""
+async def fetch_champion_record(
+    reader: Reader, project_id: ProjectId, index: SubmissionIndex | None = None
+) -> ChampionRecord:
+    """Identify a champion, by default the current one. Call this before a download, during which that may change."""
     project = await reader.market.fetch_stored_project(project_id)
-    champion = await reader.market.fetch_stored_submission(project_id, project.champion_index)
+    champion = await reader.market.fetch_stored_submission(
+        project_id, project.champion_index if index is None else index
+    )
     market = reader.deployment.get_market(project_id).address
     # A development network that is started again has the same addresses and ids.
     identity = (

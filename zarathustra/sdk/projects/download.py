@@ -7,7 +7,7 @@ from typing import get_args
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import Project
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import LINKED_FILES
@@ -42,15 +42,21 @@ async def fetch_spec(
     return ProjectSpec(**files)
 
 
-async def fetch_artefacts(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Artefacts:
-    """Download a project's artefacts, with the current champion instead of the initial model."""
+async def fetch_artefacts(
+    reader: Reader, project_id: ProjectId, *, attachments: bool = True, champion: SubmissionIndex | None = None
+) -> Artefacts:
+    """Download a project's artefacts, with the current or an earlier champion instead of the initial model."""
+    if champion is None:
+        weights_cid = await reader.market.fetch_champion_cid(project_id)
+    else:
+        weights_cid = await reader.market.fetch_parameters_cid(project_id, champion)
     spec, fetch = await fetch_spec(reader, project_id), partial(reader.artefacts.fetch, max_bytes=MAX_PARAMETERS_BYTES)
     return Artefacts.from_spec(
         spec,
         base=await fetch_referenced_file(reader, spec.get_file("architecture")),
         data=await fetch_referenced_file(reader, spec.get_file("evaluator")),
         attachments=await _fetch_attachments(reader, spec) if attachments else {},
-        parameters=await fetch(await reader.market.fetch_champion_cid(project_id)),
+        parameters=await fetch(weights_cid),
     )
 
 

@@ -35,6 +35,7 @@ from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
+from zarathustra.sdk.projects.champions import select_champion
 from zarathustra.sdk.projects.download import fetch_artefacts, name_files
 from zarathustra.sdk.projects.engines import describe_engine_warning
 from zarathustra.sdk.projects.folder import (
@@ -62,7 +63,9 @@ ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
 
-async def pull_project(reader: Reader, project_id: ProjectId, folder: Path, notify: Notify = log_notice) -> list[Path]:
+async def pull_project(
+    reader: Reader, project_id: ProjectId, folder: Path, notify: Notify = log_notice, *, champion: int | None = None
+) -> list[Path]:
     """Download a project and its starter kit into a new or empty folder, and return the paths of the files.
 
     In a folder to which this continuous project was pulled before, it updates the champion and the brief. Raises
@@ -71,8 +74,9 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path, noti
     is_update = is_pulled(folder) and not await is_in_competition(reader, project_id)
     if not is_update:
         require_empty(folder)
-    record = await fetch_champion_record(reader, project_id)
-    artefacts = await fetch_artefacts(reader, project_id)
+    index = await select_champion(reader, project_id, champion)
+    record = await fetch_champion_record(reader, project_id, index)
+    artefacts = await fetch_artefacts(reader, project_id, champion=index)
     spec, contents = artefacts.spec, name_files(artefacts)
     kit = await build_starter_kit(reader, project_id, spec, artefacts.data)
     if spec.has_python_evaluator:

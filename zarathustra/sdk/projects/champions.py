@@ -1,0 +1,94 @@
+"""Selects a project's present or earlier champion, and warns if the present one has collapsed."""
+
+import asyncio
+from dataclasses import dataclass
+from numbers import Integral
+from typing import Final
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.events import RewardReturned, SubmissionSettled
+from zarathustra.core.outcomes import SCORED, Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.collapse import Champion, Verdict, find_collapse, list_champions
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.telemetry.log import get_logger
+
+REVIEW_SECONDS: Final = 10.0  # an interrupted scan of the logs continues in the next call
+
+
+@dataclass(frozen=True)
+class ChampionReview:
+    """A project's earlier champions, and any warning about the present one. After a collapse, use `fallback`."""
+
+    earlier: tuple[Champion, ...] = ()
+    warning: str = ""
+    fallback: int | None = None
+
+
+async def select_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> SubmissionIndex:
+    """Return the submission that a user asked for, by default the present champion, whose collapse is logged.
+
+    Raises Invalid if that submission was never the champion.
+    """
+    project = await reader.market.fetch_stored_project(project_id)
+    if champion is not None and (isinstance(champion, bool) or not isinstance(champion, Integral)):
+        raise Invalid(Reason.BAD_ARGUMENT, f"`champion` must be the number of a submission, not {champion!r}")
+    if champion is None or champion == project.champion_index:
+        if warning := (await review_champions(reader, project_id)).warning:
+            get_logger().warning(warning)
+        return project.champion_index
+    index = SubmissionIndex(int(champion))
+    if index == BASELINE_INDEX:
+        return index
+    exists = 0 < index < project.submission_count
+    if exists and (await reader.market.fetch_stored_submission(project_id, index)).outcome is Outcome.IMPROVED:
+        return index
+    choices = ", ".join(["0 (the baseline)", *map(str, await reader.market.fetch_winners(project_id))])
+    why = f"submission {index} was never the champion of project {project_id}: choose from {choices}"
+    raise Invalid(Reason.NOT_FOUND, why)
+
+
+async def review_champions(reader: Reader, project_id: ProjectId) -> ChampionReview:
+    """Read a continuous project's verdicts. A failure is only a warning, so that a saved champion still loads."""
+    try:
+        async with asyncio.timeout(REVIEW_SECONDS):
+            return await _fetch_review(reader, project_id)
+    except (ZarathustraError, TimeoutError) as error:
+        cause = error.message if isinstance(error, ZarathustraError) else "the network took too long"
+        return ChampionReview(warning=f"The champion's later tests were not checked: {cause}.")
+
+
+async def _fetch_review(reader: Reader, project_id: ProjectId) -> ChampionReview:
+    project = await reader.market.fetch_stored_project(project_id)
+    if project.champion_index == BASELINE_INDEX or await is_in_competition(reader, project_id):
+        return ChampionReview()
+    facts = await EventSearch(reader.rpc, reader.deployment).find_verdicts(project_id, project.created_at)
+    overturned = {fact.index for fact in facts if isinstance(fact, RewardReturned)}
+    champions = list_champions(
+        Verdict(
+            fact.index,
+            fact.champion_score,
+            fact.challenger_score,
+            has_won=fact.outcome is Outcome.IMPROVED,
+            is_overturned=fact.index in overturned,
+        )
+        for fact in facts
+        if isinstance(fact, SubmissionSettled) and fact.outcome in SCORED
+    )
+    if not champions or champions[0].index != BASELINE_INDEX:
+        raise Retry(Reason.RPC_ERROR, "the node lacks the project's logs")
+    earlier = tuple(champion for champion in champions if champion.index < project.champion_index)
+    has_changing_data = await reader.market.find_gate(project_id) is not None
+    if has_changing_data or champions[-1].index != project.champion_index:
+        return ChampionReview(earlier)
+    measure = (await fetch_spec(reader, project_id)).measure
+    if (collapse := find_collapse(champions, measure)) is None:
+        return ChampionReview(earlier)
+    fallback = collapse.fallback.index
+    advice = f"To use it, pass --champion {fallback} to `project pull` or `export`, or champion={fallback} in Python."
+    return ChampionReview(earlier, f"{collapse.describe(measure)} {advice}", fallback)

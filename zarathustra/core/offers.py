@@ -105,6 +105,9 @@ class Offer:
         return command
 
 
-def build_successor_command(project_id: int) -> str:
+def build_successor_command(project_id: int, *, goal: float | None = None, reward: str = "") -> str:
     """Return the command that starts a new continuous project from this one's champion."""
-    return f"zarathustra project init FOLDER --after {project_id} --module FILE:CLASS --evaluator FILE --goal VALUE"
+    value = "VALUE" if goal is None else goal
+    amount = f'"{reward}"' if reward else "AMOUNT"
+    files = "--module FILE:CLASS --evaluator FILE"
+    return f"zarathustra project init FOLDER --after {project_id} {files} --goal {value} --reward {amount}"

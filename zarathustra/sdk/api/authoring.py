@@ -77,8 +77,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         title: By default the folder's name.
         description: By default the docstring of the evaluator's file.
         licence: The licence of the models. By default Apache-2.0.
-        after: The number of a project to continue. Its champion is loaded into `module`, and its metric, direction,
-            best value, goal and licence are the defaults.
+        after: The number of a project to continue. The best of its champions and its baseline under your evaluator is
+            loaded into `module`. Its metric, direction, best value, goal, texts and licence are the defaults.
         network: The network that the project must suit. By default that of the profile in use, if there is one.
 
     Returns:

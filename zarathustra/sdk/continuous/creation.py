@@ -26,7 +26,7 @@ from zarathustra.sdk.continuous.evaluator import prepare_evaluator, validate_eva
 from zarathustra.sdk.continuous.limits import Plan
 from zarathustra.sdk.continuous.model_source import find_source, read_own_file
 from zarathustra.sdk.continuous.own_code import OwnFile
-from zarathustra.sdk.continuous.successors import inherit_options, load_predecessor
+from zarathustra.sdk.continuous.successor_baseline import inherit_baseline
 from zarathustra.sdk.continuous.summary import check_noise, describe_scoring, describe_terms
 from zarathustra.sdk.continuous.terms import fetch_offer, write_terms
 from zarathustra.sdk.continuous.trial import score_as_operator
@@ -65,9 +65,8 @@ async def create_project(
     if not isinstance(module, torch.nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(module).__name__}")
     file = attach_data(read_own_file(evaluator), options.data)
-    if options.after is not None:
-        options.progress(f"downloading project {options.after}")
-        options = inherit_options(options, await load_predecessor(module, options.after, network, connect), file)
+    inherited = await inherit_baseline(module, example, file, options, network, connect)
+    options = inherited.options
     validate_evaluator(file, options)
     about = _write_metadata(folder, file, options)
     offer = await fetch_offer(options.reward, options.duration, network, connect)
@@ -80,6 +79,7 @@ async def create_project(
     prepared = prepare_evaluator(file, signature, spec.fixed_architecture, options)
     spec = spec.extend(evaluator=prepared.source)
     warnings = [
+        *inherited.warnings,
         *prepared.warnings,
         *check_trainability(signature, converted, file, options.metric),
         *check_adapter(module),
@@ -103,6 +103,7 @@ async def create_project(
         metadata.MODEL_SOURCE: source,
         metadata.SAMPLE: encode_sample(prepared.sample) if prepared.sample else b"",
         METADATA: about,
+        **inherited.files,
         TERMS: write_terms(offer, spec.measure, scores, rounds=plan.effort.rounds, work=work),
     }
     warnings += _save_files(folder, files)
@@ -114,9 +115,7 @@ async def create_project(
     spare_cost = offer.compute_cost(work) - offer.compute_cost(needed_work)
     shown_cost = f"up to {terms.currency.format(spare_cost)}" if spare_cost else "nothing"
     notes = describe_scoring(spec, prepared, baseline, shown_cost) | describe_terms(terms, spec, baseline, offer)
-    if options.after is not None:
-        advice = "close it if it is still open, or both will pay for the same gain"
-        notes = {"follows": f"project {options.after}, whose champion is the baseline; {advice}"} | notes
+    notes = {**inherited.notes, **notes}
     warnings += check_noise(spec.measure, prepared.trial, scores, terms) + _check_network(folder, spec, network)
     return ContinuousDraft(float(prepared.trial.means.mean()), spec.measure.to_value(baseline), notes, warnings)
 
@@ -142,6 +141,7 @@ def _write_metadata(folder: Path, evaluator: OwnFile, options: ContinuousOptions
         "title": options.title or folder.resolve().name,
         "description": "\n\n".join(paragraphs) if options.description is None else options.description,
         "licence": options.licence or LICENCE,
+        **({"tags": options.tags} if options.tags else {}),
         **({} if options.after is None else {metadata.PREDECESSOR: options.after}),
     }
     content = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()

@@ -20,6 +20,7 @@ class ContinuousOptions:
     title: str | None = None
     description: str | None = None
     licence: str | None = None
+    tags: Sequence[str] = ()
     metric: str | None = None
     goal: float | None = None
     best: float | None = None

@@ -1,6 +1,7 @@
-"""Starts a continuous project from the champion of an earlier one. None of that project's code runs."""
+"""Starts a project from the public models of an earlier one. None of that project's code runs."""
 
-from dataclasses import replace
+import ast
+from dataclasses import dataclass, replace
 
 from torch import nn
 
@@ -8,49 +9,99 @@ from zarathustra.converters.modules import load_weights
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.supervised import OFFERED_METRICS
-from zarathustra.sdk.network.client import OpenReader
+from zarathustra.sdk.network.client import OpenReader, Reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.champions import select_champion
+from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_artefacts, fetch_spec
+
+
+@dataclass(frozen=True)
+class PublicModel:
+    """A project's baseline or one of its winners, with the project's files."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    files: Artefacts
+
+    def load_into(self, module: nn.Module) -> None:
+        load_weights(module, self.files.architecture, self.files.parameters, self.files.base)
 
 
 async def load_predecessor(module: nn.Module, after: int, network: Network | None, connect: OpenReader) -> ProjectSpec:
     """Load the champion of the project `after` into the module, and return that project's description."""
-    if not isinstance(after, int) or not 0 < after <= MAX_PROJECT:
-        raise Invalid(Reason.BAD_ARGUMENT, f"`after` must be the number of a project, not {after!r}")
+    async with connect(require_network(network)) as reader:
+        return (await load_last_champion(reader, module, after)).files.spec
+
+
+def require_network(network: Network | None) -> Network:
     if network is None:
         raise Invalid(Reason.BAD_SETTING, "a successor needs a network: run `zarathustra config init`")
-    async with connect(network) as reader:
-        if not (await fetch_spec(reader, ProjectId(after))).has_own_module:
-            raise Invalid(Reason.BAD_ARGUMENT, f"project {after} was not created from a module")
-        files = await fetch_artefacts(reader, ProjectId(after), attachments=False)
+    return network
+
+
+async def load_last_champion(reader: Reader, module: nn.Module, after: object) -> PublicModel:
+    """Load the champion of the project `after` into the module. Raises Invalid if it does not fit."""
+    if not isinstance(after, int) or not 0 < after <= MAX_PROJECT:
+        raise Invalid(Reason.BAD_ARGUMENT, f"`after` must be the number of a project, not {after!r}")
+    project_id = ProjectId(after)
+    if not (await fetch_spec(reader, project_id)).has_own_module:
+        raise Invalid(Reason.BAD_ARGUMENT, f"project {after} was not created from a module")
+    index = await select_champion(reader, project_id, None)
+    files = await fetch_artefacts(reader, project_id, attachments=False, champion=index)
+    champion = PublicModel(project_id, index, files)
     try:
-        load_weights(module, files.architecture, files.parameters, files.base)
+        champion.load_into(module)
     except Invalid as error:
         raise Invalid(
             error.reason, f"the champion of project {after} does not fit: {error.message}", **error.details
         ) from error
-    return files.spec
+    return champion
 
 
-def inherit_options(options: ContinuousOptions, predecessor: ProjectSpec, evaluator: OwnFile) -> ContinuousOptions:
-    """Fill in the options that were left out. With another metric or direction, the old values mean nothing."""
-    about, measure = predecessor.metadata, predecessor.measure
-    options = replace(options, licence=options.licence or about.licence)
-    by_label = {metric.label: metric.option for metric in OFFERED_METRICS}
-    metric = measure.name if evaluator.find_function("evaluate") else by_label.get(measure.name)
+def inherit_options(
+    options: ContinuousOptions, predecessor: ProjectSpec, evaluator: OwnFile
+) -> tuple[ContinuousOptions, list[str]]:
+    """Fill in the options that were left out, and warn of those that another metric or direction makes meaningless."""
+    options, measure = _inherit_texts(options, predecessor, evaluator), predecessor.measure
+    built_in = {metric.label: metric.option for metric in OFFERED_METRICS}.get(measure.name)
+    metric = measure.name if evaluator.find_function("evaluate") else built_in
     is_higher_better = measure.factor > 0
-    if options.metric not in (None, metric) or options.higher_is_better not in (None, is_higher_better):
-        return options
     is_best_known = measure.pays_for_ratios or not measure.is_best_assumed
-    return replace(
+    inherited = replace(
         options,
-        metric=metric,
+        metric=options.metric or metric,
         higher_is_better=is_higher_better,
         best=measure.offset if options.best is None and is_best_known else options.best,
         goal=measure.goal if options.goal is None else options.goal,
+    )
+    if options.metric in (None, metric) and options.higher_is_better in (None, is_higher_better):
+        return inherited, []
+    dropped = [
+        f"{name}={getattr(inherited, name)}"
+        for name in ("goal", "best", "higher_is_better")
+        if getattr(options, name) is None and getattr(inherited, name) is not None
+    ]
+    warning = (
+        f"Your metric or its direction differs from the {measure.name} of project {options.after}, so these settings "
+        f"did not carry over: {', '.join(dropped)}. If you only renamed the metric, pass them yourself."
+    )
+    return options, [warning] if dropped else []
+
+
+def _inherit_texts(options: ContinuousOptions, predecessor: ProjectSpec, evaluator: OwnFile) -> ContinuousOptions:
+    about, old_source = predecessor.metadata, predecessor.get_file("evaluator").decode(errors="replace")
+    # A description that came from the old evaluator's docstring gives way to that of the corrected one.
+    was_docstring = clean_text(about.description) in clean_text(old_source)
+    is_outdated = was_docstring and ast.get_docstring(evaluator.tree)
+    if options.description is None and not is_outdated:
+        options = replace(options, description=about.description)
+    return replace(
+        options, title=options.title or about.title, licence=options.licence or about.licence, tags=about.tags
     )

@@ -4,18 +4,23 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.offers import build_successor_command
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.leaderboards import require_competition
 from zarathustra.sdk.competitions.network_rules import estimate_time_of
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
+from zarathustra.sdk.projects.scoring import is_in_competition
 
 
 async def extend_deadline(client: Client, project_id: ProjectId, deadline: int) -> Competition:
     """Move the deadline later, and the release with it. Repeating this sends nothing. Raises Invalid if too late."""
-    competition = await require_competition(client.reader, project_id)
+    await client.reader.market.fetch_stored_project(project_id)  # raises if there is no such project
+    if not await is_in_competition(client.reader, project_id):
+        why = f"project {project_id} is no competition, and the duration of a continuous project cannot change"
+        raise Invalid(Reason.WRONG_PHASE, f"{why}. Start a successor with `{build_successor_command(project_id)}`")
+    competition = await client.reader.holdout.fetch_competition(project_id)
     if deadline == competition.deadline:
         return competition
     await _validate(client.reader, project_id, competition, deadline)

@@ -1,0 +1,152 @@
+"""Chooses a successor's baseline: the predecessors' public model that does best under the new evaluator.
+
+A champion may fit only a flawed evaluator. Anybody could then sell an earlier model to the owner a second time.
+"""
+
+import secrets
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from math import inf
+
+import numpy as np
+from torch import nn
+
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.types import ProjectId, Seed, SubmissionIndex
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.sdk.continuous import limits, supervised
+from zarathustra.sdk.continuous.drafts import ContinuousOptions
+from zarathustra.sdk.continuous.evaluator import FEW_SAMPLES, validate_evaluator
+from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays, observe_calls, run_round
+from zarathustra.sdk.continuous.signature import find_signature
+from zarathustra.sdk.continuous.successors import PublicModel, inherit_options, load_last_champion, require_network
+from zarathustra.sdk.continuous.torch_model import TorchModel, apply_call
+from zarathustra.sdk.continuous.trial import TorchTrial, get_round_key
+from zarathustra.sdk.network.client import OpenReader, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.download import fetch_artefacts
+from zarathustra.sdk.projects.predecessor import RECORD, encode_record
+
+
+@dataclass(frozen=True)
+class Inheritance:
+    """A new project's completed options, and what a predecessor adds to its folder and its summary."""
+
+    options: ContinuousOptions
+    files: Mapping[str, bytes] = field(default_factory=dict)
+    notes: Mapping[str, str] = field(default_factory=dict)
+    warnings: Sequence[str] = ()
+
+
+async def inherit_baseline(
+    module: nn.Module,
+    example: object,
+    file: OwnFile,
+    options: ContinuousOptions,
+    network: Network | None,
+    connect: OpenReader,
+) -> Inheritance:
+    """Load the best public model of the project `options.after`, if any, and of its predecessors into the module."""
+    if options.after is None:
+        return Inheritance(options)
+    options.progress(f"downloading project {options.after}")
+    async with connect(require_network(network)) as reader:
+        champion = await load_last_champion(reader, module, options.after)
+        options, warnings = inherit_options(options, champion.files.spec, file)
+        validate_evaluator(file, options)
+        test = _PairedTest(module, example, file, options, champion.files.spec.measure.samples)
+        best, best_losses = champion, test.score(champion)
+        async for model in _iter_earlier_models(reader, champion, warnings.append):
+            if is_better(losses := test.score(model), best_losses):
+                best, best_losses = model, losses
+    best.load_into(module)
+    origin = "whose champion is the baseline"
+    if best is not champion:
+        name = _name_model(best.project_id, best.index)
+        origin = f"but starts from {name}, which beats the champion under your evaluator"
+    note = f"project {options.after}, {origin}; close it if it is still open, or both will pay for the same gain"
+    return Inheritance(
+        options, {RECORD: encode_record(champion.project_id, champion.index)}, {"follows": note}, warnings
+    )
+
+
+def is_better(losses: Array, incumbent: Array) -> bool:
+    """Return whether a model leads on average and in most rounds.
+
+    The mean alone would let one rare failure disqualify a model that would then win most of the operators' tests.
+    """
+    return bool(losses.mean() < incumbent.mean() and (losses < incumbent).sum() > (losses > incumbent).sum())
+
+
+@dataclass(frozen=True)
+class _PairedTest:
+    """Scores models in torch, all on the same rounds. `samples` is the size of a round for a built-in metric."""
+
+    module: nn.Module
+    example: object
+    file: OwnFile
+    options: ContinuousOptions
+    samples: int
+    seed: Seed = field(default_factory=lambda: Seed(secrets.token_bytes(32)))
+
+    def score(self, model: PublicModel) -> Array:
+        """Return a loss for each round. It is infinite for a model that could not be submitted."""
+        self.options.progress(f"scoring {_name_model(model.project_id, model.index)}")
+        try:
+            model.load_into(self.module)
+            return self._run_rounds()
+        except Invalid:  # if the evaluator is at fault, the baseline's trial reports that
+            return np.full(MIN_ROUNDS, inf)
+
+    def _run_rounds(self) -> Array:
+        file, options = self.file, self.options
+        model = TorchModel(apply_call(self.module, options.call), self.example)
+        signature = find_signature(*observe_calls(file, model))
+        declared = limits.read_declared_settings(file)
+        is_higher_better = options.higher_is_better
+        if not file.find_function("evaluate"):
+            metric = supervised.find_metric(options.metric or "")
+            samples = int(declared.get("SAMPLES", min(max(self.samples, FEW_SAMPLES), limits.LARGE_ROUND)))
+            file = supervised.add_evaluate(file, signature.model, generate_arrays(file, FEW_SAMPLES), metric, samples)
+            is_higher_better = metric.is_higher_better
+        keys = [get_round_key(self.seed, number) for number in range(MIN_ROUNDS)]
+        rounds = [run_round(file, signature, key, options.metric) for key in keys]
+        means = TorchTrial(self.seed, rounds, declared.get("LOSS_RANGE", inf)).means
+        return -means if is_higher_better else means
+
+
+async def _iter_earlier_models(
+    reader: Reader, champion: PublicModel, warn: Callable[[str], None]
+) -> AsyncIterator[PublicModel]:
+    """Yield the other winners and the baselines of a champion's project and its predecessors, newest first."""
+    project_id, files, missing = champion.project_id, champion.files, []
+    while True:
+        for index in reversed([BASELINE_INDEX, *await reader.market.fetch_winners(project_id)]):
+            if (project_id, index) == (champion.project_id, champion.index):
+                continue
+            try:
+                cid = await reader.market.fetch_parameters_cid(project_id, index)
+                weights = await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+            except ZarathustraError:
+                missing.append(_name_model(project_id, index))
+            else:
+                yield PublicModel(project_id, index, replace(files, parameters=weights))
+        earlier = files.spec.metadata.predecessor
+        if earlier is None or earlier >= project_id:  # an owner can name any number, even its own project's
+            break
+        project_id = ProjectId(earlier)
+        try:
+            files = await fetch_artefacts(reader, project_id, attachments=False)
+        except ZarathustraError:
+            missing.append(f"the models of project {project_id}")
+            break
+    if missing:
+        risk = "If such a model beats your baseline, anybody with a copy can be paid for it."
+        warn(f"Could not download and compare {', '.join(missing)}. {risk}")
+
+
+def _name_model(project_id: ProjectId, index: SubmissionIndex) -> str:
+    return f"submission {index} of project {project_id}" if index else f"the baseline of project {project_id}"

@@ -1,0 +1,139 @@
+"""Checks, before a successor is published, that its predecessor has no winner that it would pay for again."""
+
+import json
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.offers import build_successor_command
+from zarathustra.core.project import ProjectStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.polling import poll
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.store.unixfs import compute_cid
+
+RECORD: Final = "predecessor.json"
+FORMAT: Final = "predecessor/1"
+OVERRIDE: Final = "To publish anyway, pass --force (force=True in Python)"
+
+
+def encode_record(project_id: ProjectId, champion: SubmissionIndex) -> bytes:
+    """Return the file that names the predecessor's champion at creation. The baseline may be a model that beat it."""
+    return (json.dumps({"format": FORMAT, "project": project_id, "champion": champion}) + "\n").encode()
+
+
+@dataclass(frozen=True)
+class PredecessorCheck:
+    """Compares an unpublished project with its predecessor's state. Any other project passes."""
+
+    reader: Reader
+    folder: Path
+    artefacts: Artefacts
+    terms: Terms
+
+    async def list_warnings(self) -> list[str]:
+        """Return all findings, without waiting or refusing."""
+        warnings: list[str] = []
+        await self.run(warnings.append, force=True)
+        return warnings
+
+    async def run(self, warn: Callable[[str], None], *, force: bool) -> None:
+        """Wait for a closed predecessor's queue, and raise Invalid(NEW_CHAMPION) if the baseline is outdated.
+
+        With `force`, both are only warnings.
+        """
+        spec = self.artefacts.spec
+        if spec.metadata.predecessor is None or spec.is_competition:
+            return
+        project_id = ProjectId(spec.metadata.predecessor)
+        if project_id not in await self.reader.market.fetch_project_ids():
+            warn(f"This project continues project {project_id}, which does not exist on this network.")
+            return
+        await self._check_future_wins(project_id, warn, wait=not force)
+        champion = (await self.reader.market.fetch_stored_project(project_id)).champion_index
+        known = await self._find_known_champion(project_id, champion)
+        if known is None:
+            warn(f"The baseline is no model of project {project_id}. Make sure that it beats that project's champion.")
+        elif known < champion:
+            why = self._explain_new_champion(project_id, champion)
+            if not force:
+                raise Invalid(Reason.NEW_CHAMPION, f"{why}. {OVERRIDE}")
+            warn(f"The baseline is outdated: {why}.")
+
+    async def _check_future_wins(self, project_id: ProjectId, warn: Callable[[str], None], *, wait: bool) -> None:
+        if await is_in_competition(self.reader, project_id):
+            if not (await self.reader.holdout.fetch_competition(project_id)).phase.is_over:
+                warn(f"Competition {project_id} is not over, so this project may pay for its winner a second time.")
+            return
+        head = await fetch_head(self.reader.rpc)
+        project = await self.reader.market.fetch_stored_project(project_id)
+        if project.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN) and head.number <= project.open_until:
+            advice = f"Close it first, with `zarathustra project close {project_id}`."
+            warn(f"Project {project_id} is still open, so both projects will pay for the same gain. {advice}")
+        elif wait:
+            await self._wait_for_queue(project_id, warn)
+        elif _count_queued(project):
+            warn(
+                f"Project {project_id} still has submissions in its queue. If one wins, both projects will pay for it."
+            )
+
+    async def _wait_for_queue(self, project_id: ProjectId, report: Callable[[str], None]) -> None:
+        """Wait through any outage of the node. The queue empties, because keepers expire stuck submissions."""
+        reported = ""
+        async for project in poll(lambda: self.reader.market.fetch_stored_project(project_id)):
+            if isinstance(project, Retry):
+                state = "the node does not answer"
+            elif queued := _count_queued(project):
+                state = f"{queued} left"
+            else:
+                return
+            if state != reported:
+                report(
+                    f"Waiting for the submissions to project {project_id}, which may still win: {state}. {OVERRIDE}."
+                )
+            reported = state
+
+    async def _find_known_champion(self, project_id: ProjectId, champion: SubmissionIndex) -> int | None:
+        """Return the latest champion that the baseline accounts for. Folders of release 0.8.0 have no record of it."""
+        recorded = self._read_record(project_id)
+        if recorded == champion:
+            return champion
+        market, baseline = self.reader.market, compute_cid(self.artefacts.parameters)
+        if baseline == await market.fetch_parameters_cid(project_id, champion):
+            return champion
+        if recorded is not None:
+            return recorded
+        for index in (BASELINE_INDEX, *await market.fetch_winners(project_id)):
+            if baseline == await market.fetch_parameters_cid(project_id, index):
+                return index
+        return None
+
+    def _read_record(self, project_id: ProjectId) -> int | None:
+        with suppress(OSError, ValueError, TypeError, KeyError):
+            record = json.loads((self.folder / RECORD).read_bytes())
+            if (record["format"], record["project"]) == (FORMAT, project_id):
+                return int(record["champion"])
+        return None
+
+    def _explain_new_champion(self, project_id: ProjectId, champion: SubmissionIndex) -> str:
+        reward = self.terms.currency.format(self.terms.max_reward)
+        command = build_successor_command(project_id, goal=self.artefacts.spec.measure.goal, reward=reward)
+        return (
+            f"submission {champion} has won project {project_id} since this folder was created, and anybody could sell "
+            f"you that public model again. Start from it in a new folder, with `{command}`"
+        )
+
+
+def _count_queued(project: StoredProject) -> int:
+    """Count the submissions that can still win."""
+    is_stopped = project.status in (ProjectStatus.SUSPENDED, ProjectStatus.CANCELLED)
+    return 0 if is_stopped else project.submission_count - project.head

@@ -142,7 +142,7 @@ services:
   relayer-evaluator: # runs untrusted models, so it mounts nothing
     <<: *own
     command: [services.evaluator]
-    environment: {HTTP_LISTEN: "0.0.0.0:9100"}
+    environment: {HTTP_LISTEN: "0.0.0.0:9100", LARGE: "${LARGE:-}"}
     networks: [scoring]
 
   prometheus: # evaluates the alerts, if you add `monitoring` to COMPOSE_PROFILES in .env

@@ -5,41 +5,57 @@ therefore gets its booked time before its claims close, whatever the others' mod
 """
 
 import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import replace
-from math import ceil
 from typing import Final
 
 from services.relayer.competitions import DOWNLOAD_SECONDS, MAX_CACHED, Snapshot
 from services.relayer.context import Context
 from services.relayer.model import Model
-from services.relayer.policy import decline
+from services.relayer.policy import compute_booking, decline
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.measures import WORK_PER_SECOND
 from zarathustra.formats.model_file import measure_work
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.work import compute_holdout_work
+from zarathustra.relaying.workload import Workload
 
-COMPETITION_SECONDS: Final = 900  # for downloads, and so that a small competition is done early
-MODEL_SECONDS: Final = 1  # for the calls to the chain and the evaluator
-BYTES_PER_SECOND: Final = 8 << 20  # to decrypt, hash and validate a model
+COMPETITION_SECONDS: Final = 900  # for downloads and a slow baseline, and so that a small competition is done early
 # Models that arrive after the release, and those that are only ranked, get these fractions on top of the bookings.
 LATE_SHARE, RANKING_SHARE = 1 / 8, 1 / 24
 SHORT_QUEUE_SECONDS: Final = 300
 BASELINE_WAIT_SECONDS: Final = 5.0
+ENGINES_WAIT_SECONDS: Final = 5.0
+
+FetchEngines = Callable[[], Awaitable[frozenset[str]]]
 
 
 class Bookings:
     """The seconds of scoring that each competition has been promised."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, fetch_engines: FetchEngines | None = None) -> None:
         self.capacity = int(context.settings.scoring_hours * 3_600)
         self._chain = context.chain
         self._tables = context.tables
         self._baselines = BoundedDict[ProjectId, asyncio.Task[int]](MAX_CACHED)
         self._downloads = asyncio.Semaphore(2)
+        self._fetch_engines = fetch_engines
+        self._engines: frozenset[str] | None = None
+
+    async def require_engine(self, name: str) -> None:
+        """Raise Invalid(RELAYER_DECLINED) if the evaluator lacks an opt-in engine, as far as it has told us."""
+        engine = find_engine(name)
+        if self._fetch_engines is None or (engine and not engine.is_large):
+            return
+        with suppress(TimeoutError, ZarathustraError):
+            self._engines = await asyncio.wait_for(self._fetch_engines(), ENGINES_WAIT_SECONDS)
+        if self._engines is not None and name not in self._engines:
+            raise decline("the relayer's evaluator lacks this competition's engine; large models need LARGE=true there")
 
     def list_booked(self) -> dict[ProjectId, int]:
         """Return each running competition's seconds: those of its early models, or what its owner paid for if more."""
@@ -74,7 +90,7 @@ class Bookings:
         return own <= SHORT_QUEUE_SECONDS or wait <= snapshot.competition.claims_until - snapshot.now
 
     async def estimate_seconds(self, snapshot: Snapshot, model: Model, content: bytes) -> int:
-        """Return the time to score a model and the baseline by their prices, or 0 if no claim depends on it.
+        """Return the time to score a model, by its price and the baseline's, or 0 if no claim depends on it.
 
         A model whose work is unknown counts as the most expensive one that the project allows.
         """
@@ -82,14 +98,14 @@ class Bookings:
         if not snapshot.has_prize or are_claims_closed:
             return 0
         spec = await self._chain.fetch_spec(snapshot)
-        architecture, evaluator = spec.architecture, spec.evaluator
-        pair = [architecture, architecture]
-        if isinstance(architecture, OpenArchitecture):
-            own = model.work if model.is_encrypted else await asyncio.to_thread(measure_work, architecture, content)
-            works, most = (own, self._get_baseline_work(model.project)), architecture.max_work
-            pair = [replace(architecture, max_work=min(most, work or most)) for work in works]
-        work = sum(compute_holdout_work(one, evaluator) for one in pair)
-        return MODEL_SECONDS + ceil(work / WORK_PER_SECOND + len(content) / BYTES_PER_SECOND)
+        if workload := Workload.of(spec):
+            return compute_booking(workload.seconds, len(content))
+        architecture = spec.open_architecture
+        own = model.work if model.is_encrypted else await asyncio.to_thread(measure_work, architecture, content)
+        works, most = (own, self._get_baseline_work(model.project)), architecture.max_work
+        pair = [replace(architecture, max_work=min(most, work or most)) for work in works]
+        work = sum(compute_holdout_work(one, spec.evaluator) for one in pair)
+        return compute_booking(work / WORK_PER_SECOND, len(content))
 
     async def load_baseline(self, snapshot: Snapshot, architecture: OpenArchitecture) -> None:
         """Find out the baseline's work. A slow download goes on in the background, for later entries."""

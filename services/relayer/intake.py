@@ -220,6 +220,8 @@ class Intake:
             raise Invalid(Reason.WRONG_PHASE, "too late: claims are closed")
         if objection := self._bonds.find_objection(snapshot):
             raise decline(objection)
+        if snapshot.has_prize:  # the host of a class can grade without our evaluator
+            await self._bookings.require_engine(architecture.engine)
         self._validate_limits(model)
         await self._require_entry(snapshot, model)
         # After the release, the entry's status shows either obstacle at once, and the relayer keeps trying.

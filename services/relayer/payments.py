@@ -11,11 +11,13 @@ from services.relayer.context import Context
 from services.relayer.policy import Estimate, decline, estimate_needs
 from services.relayer.tables.ledger import Payment
 from services.relayer.wallet import TOO_EXPENSIVE
+from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, parse_amount
 from zarathustra.core.gas_costs import GasSchedule
 from zarathustra.core.types import Wei
 from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, build_payment_memo, require_signer
 from zarathustra.relaying.responses import Quote
+from zarathustra.relaying.workload import Workload
 
 GAS_PRICE_TOLERANCE: Final = 2  # gas may get this many times more expensive between a quote and its payment
 
@@ -36,13 +38,23 @@ class Payments:
         """Return a competition's price. Raises Invalid(RELAYER_DECLINED) unless the relayer can see it through."""
         wallet = self._context.wallet
         funds = await wallet.fetch_funds()
+        if request.workload and request.prize:
+            await self._bookings.require_engine(request.workload.engine)
+            request = self._cut_to_free_time(funds.schedule, request)
         needs = self._estimate(funds.schedule, request)
         if objection := await self._find_objection(request, needs):
             raise decline(objection)
         if funds.price > wallet.max_price:
             raise decline(TOO_EXPENSIVE)
         gas_price = await wallet.fetch_gas_price()
-        return Quote(wallet.address, needs.compute_price(gas_price), gas_price, needs.registrations, needs.stored_bytes)
+        price = needs.compute_price(gas_price)
+        return Quote(wallet.address, price, gas_price, needs.registrations, needs.stored_bytes, request.entrants)
+
+    def _cut_to_free_time(self, schedule: GasSchedule, request: QuoteRequest) -> QuoteRequest:
+        """Reduce the entrants to those whose models can be scored. If that is none, the quote for one is declined."""
+        seconds_each = self._estimate(schedule, replace(request, entrants=1)).scoring_seconds
+        scorable = self._bookings.compute_limit(None) // seconds_each
+        return replace(request, entrants=min(request.entrants, max(1, scorable)))
 
     async def _find_objection(self, request: QuoteRequest, needs: Estimate) -> str:
         if objection := self._terms.find_prize_objection(request.owner, request.token, request.prize):
@@ -66,18 +78,32 @@ class Payments:
         amount, gas_price = await wallet.fetch_received(transaction, request.account, build_payment_memo(project_id))
         gas_price = min(gas_price, await wallet.fetch_gas_price()) // GAS_PRICE_TOLERANCE
         schedule = (await wallet.fetch_funds()).schedule
+        workload = await self._fetch_workload(snapshot)
         if not self._tables.ledger.has_payment(transaction):
-            self._record(snapshot, request, amount, gas_price, schedule)
+            self._record(snapshot, request, amount, gas_price, schedule, workload)
         await self._bonds.reserve(snapshot)
 
+    async def _fetch_workload(self, snapshot: Snapshot) -> Workload | None:
+        """Return the workload of the published files. Raises Retry while they are unavailable."""
+        try:
+            return Workload.of(await self._context.chain.fetch_spec(snapshot))
+        except Invalid:  # such a competition gets no entries scored, but its payment still buys registrations
+            return None
+
     def _record(
-        self, snapshot: Snapshot, request: PaymentRequest, amount: int, gas_price: int, schedule: GasSchedule
+        self,
+        snapshot: Snapshot,
+        request: PaymentRequest,
+        amount: int,
+        gas_price: int,
+        schedule: GasSchedule,
+        workload: Workload | None,
     ) -> None:
         if objection := self._terms.find_objection(snapshot.project, snapshot.competition):
             raise decline(objection)
         project_id, params = snapshot.project_id, snapshot.params
         size = request.entrants, request.model_bytes, snapshot.competition.is_by_invitation
-        wanted = QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size)
+        wanted = QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size, workload)
         estimate = partial(self._estimate, schedule)
         first, full = (estimate(one).compute_price(gas_price) for one in (replace(wanted, entrants=1), wanted))
         needs = estimate(replace(wanted, entrants=max(1, wanted.count_covered(amount, first=first, full=full))))

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from math import ceil
 from typing import Final, NamedTuple
 
 from zarathustra.core import gas_costs
@@ -21,7 +22,9 @@ from zarathustra.relaying.messages import QuoteRequest
 MAX_BONDS_OF_COMPETITION: Final = 8  # only bonds that cannot be moved need more than two
 # A quote assumes this much for each entrant.
 QUOTED_REGISTRATIONS: Final = 5
-QUOTED_SCORING_SECONDS: Final = 10  # for each model
+QUOTED_SCORING_SECONDS: Final = 10  # for each model, unless its workload is known to need more
+MODEL_SECONDS: Final = 1  # for the calls to the chain and the evaluator
+BYTES_PER_SECOND: Final = 8 << 20  # to decrypt, hash and validate a model
 RETRY_BACKOFF: Final = Backoff(1, 3_600, factor=8)
 
 
@@ -177,5 +180,18 @@ def estimate_needs(request: QuoteRequest, schedule: GasSchedule, *, service_fee:
     duties = schedule.compute_gas(gas_costs.RELAYER_DUTIES) if request.prize else 0
     size = request.entrants * KEPT_PER_ACCOUNT * request.model_bytes
     fee = service_fee + (size * fee_per_gib >> 30)
-    seconds = request.entrants * KEPT_PER_ACCOUNT * QUOTED_SCORING_SECONDS if request.prize else 0
+    seconds = request.entrants * KEPT_PER_ACCOUNT * _quote_model_seconds(request) if request.prize else 0
     return Estimate(registrations, gas, gas + duties, size, fee, seconds)
+
+
+def _quote_model_seconds(request: QuoteRequest) -> int:
+    if (workload := request.workload) is None:
+        return QUOTED_SCORING_SECONDS
+    if not all(0 <= amount < 1 << 63 for amount in (workload.work, workload.base_bytes, request.model_bytes)):
+        raise Invalid(Reason.OUT_OF_RANGE, "work, base_bytes and model_bytes must be from 0 to 2^63")
+    return max(QUOTED_SCORING_SECONDS, compute_booking(workload.seconds, request.model_bytes))
+
+
+def compute_booking(evaluator_seconds: float, model_bytes: int) -> int:
+    """Return the seconds that one model books."""
+    return MODEL_SECONDS + ceil(evaluator_seconds + model_bytes / BYTES_PER_SECOND)

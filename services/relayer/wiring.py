@@ -8,6 +8,7 @@ from ipaddress import ip_network
 from typing import Final
 from urllib.parse import quote
 
+from services.relayer.bookings import FetchEngines
 from services.relayer.competitions import Competitions
 from services.relayer.context import Context
 from services.relayer.database import Database
@@ -62,6 +63,7 @@ class Clients:
     upload: Upload
     send_mail: SendMail | None = None
     upload_test_set: UploadTestSet | None = None
+    fetch_engines: FetchEngines | None = None
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
@@ -84,6 +86,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             partial(upload_model, pool, settings),
             send_mail,
             partial(upload_test_set, pool, settings),
+            evaluator.fetch_engines,
         )
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))
         # Without the evaluator, the relayer can still register entries and keep its leaderboards.
@@ -132,6 +135,7 @@ async def open_relayer(
                 upload_test_set=clients.upload_test_set,
                 webhooks=webhooks,
                 send_mail=clients.send_mail,
+                fetch_engines=clients.fetch_engines,
             )
 
 

@@ -35,7 +35,8 @@ class Quote:
     """The price, in ETH, for which the relayer at `address` serves a competition to its end.
 
     It reserves a bond and `stored_bytes`, and prepays `registrations` at `gas_price`, or fewer if gas gets more
-    expensive.
+    expensive. `entrants` is below the requested number if the evaluator has no time for that workload. Relayers up to
+    0.8.0 omit it.
     """
 
     address: Address
@@ -43,6 +44,7 @@ class Quote:
     gas_price: Wei
     registrations: int
     stored_bytes: int
+    entrants: int | None = None
 
 
 @dataclass(frozen=True)

@@ -197,7 +197,7 @@ async def plan_free_entry(
         return None
     terms, cost = project.terms, await quote_project(reader, account, project.terms)
     request = build_request(
-        account, terms, project.spec.architecture, entrants=budget.entrants, is_invited=terms.invited_entries > 0
+        account, terms, project.spec, entrants=budget.entrants, is_invited=terms.invited_entries > 0
     )
     reserved = cost.gas_cost + (0 if payment.is_begun else cost.needed)  # gas once more, for releasing the test set
     return choose_relayers(request, await fetch_quotes(reader.network, request), budget, funds=cost.balance - reserved)

@@ -52,9 +52,9 @@ async def plan_late_payments(
     if not competition.deadline or competition.phase.is_over:
         raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a running competition")
     project, view = await reader.market.fetch_project(project_id), AccountView(reader.rpc, account)
-    architecture = (await fetch_spec(reader, project_id, "architecture", project=project)).architecture
+    spec = await fetch_spec(reader, project_id, "architecture", "evaluator", project=project)
     request = build_request(
-        project.owner, project.params, architecture, entrants=budget.entrants, is_invited=competition.is_by_invitation
+        project.owner, project.params, spec, entrants=budget.entrants, is_invited=competition.is_by_invitation
     )
     journals = await _open_journals(reader, account, project_id)
     paid = {url for url, journal in journals.items() if await _is_mined(view, journal)}

@@ -7,13 +7,16 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, format_cost, format_ether, split_amount
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
+from zarathustra.formats.spec import ProjectSpec, count_parameters
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS, DEFAULT_MODEL_BYTES, QuoteRequest
 from zarathustra.relaying.relayer_releases import get_relayer_release
+from zarathustra.relaying.workload import Workload
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Terms
@@ -66,6 +69,7 @@ class RelayerQuote:
     is_paid: bool = False
     min_price: Wei | None = None
     entrants: int | None = None
+    lacks_time: bool = False  # the relayer itself has cut `entrants`, to those whose models it can score
 
     def describe(self) -> str:
         if self.is_paid:
@@ -115,7 +119,9 @@ class FreeEntryPlan:
             risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
             if len({quote.address for quote in self.accepted}) < len(self.accepted):
                 risk = " Two relayers name the same account: the network file lists one twice, or one of them lies."
-            if entrants < self.request.entrants:
+            if all(quote.lacks_time for quote in self.accepted):
+                risk += " Relayers have no time to score more. Fewer or shorter test rows would admit more entrants."
+            elif entrants < self.request.entrants:
                 risk += (
                     " Further entrants depend on the relayers' daily budgets, unless you raise --max-relayer-price"
                     " or run `project pay-relayers --top-up` later."
@@ -128,17 +134,17 @@ class FreeEntryPlan:
 
 
 def build_request(
-    owner: Address, terms: Terms | ProjectParams, architecture: AnyArchitecture, *, entrants: int, is_invited: bool
+    owner: Address, terms: Terms | ProjectParams, spec: ProjectSpec, *, entrants: int, is_invited: bool
 ) -> QuoteRequest:
     """Describe a competition for a quote."""
-    size = _estimate_model_bytes(architecture)
-    return QuoteRequest(owner, terms.token, terms.max_reward, terms.bond, entrants, size, is_invited)
+    size = _estimate_model_bytes(spec.architecture)
+    return QuoteRequest(owner, terms.token, terms.max_reward, terms.bond, entrants, size, is_invited, Workload.of(spec))
 
 
 def _estimate_model_bytes(architecture: AnyArchitecture) -> int:
     """Estimate a typical entry's size, which is far below the ceiling."""
     if not isinstance(architecture, OpenArchitecture):
-        return max(DEFAULT_MODEL_BYTES, 4 * architecture.parameters)
+        return max(DEFAULT_MODEL_BYTES, 4 * count_parameters(architecture))
     limit = architecture.max_bytes
     return FINE_TUNED_BYTES if limit >= PRETRAINED_BYTES else min(limit, DEFAULT_MODEL_BYTES)
 
@@ -159,7 +165,15 @@ async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id
         is_paid = project_id is not None and (await relayer.fetch_offer(project_id)).paid > 0
     except ZarathustraError as error:
         return RelayerQuote(relayer.url, problem=error.message or error.reason.code)
-    return RelayerQuote(relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid, min_price=smallest.price)
+    has_large_base = request.workload is not None and request.workload.base_bytes > MAX_DATA_BYTES
+    if has_large_base and quote.entrants is None:
+        return RelayerQuote(relayer.url, problem="it runs release 0.8.0 or earlier, and cannot load a base this large")
+    asked = RelayerQuote(
+        relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid, min_price=smallest.price
+    )
+    if quote.entrants is not None and 0 < quote.entrants < request.entrants:
+        return replace(asked, entrants=quote.entrants, lacks_time=True)
+    return asked
 
 
 def choose_relayers(
@@ -187,4 +201,6 @@ def _cut_to_limit(request: QuoteRequest, quote: RelayerQuote, limit: Wei) -> Rel
     """Buy as many entrants as the limit covers. Even one reserves the bond and the gas for the winner's claim."""
     if quote.min_price is None or not 0 <= quote.min_price <= limit < quote.price:
         return quote
-    return replace(quote, price=limit, entrants=request.count_covered(limit, first=quote.min_price, full=quote.price))
+    offered = replace(request, entrants=quote.entrants or request.entrants)
+    covered = offered.count_covered(limit, first=quote.min_price, full=quote.price)
+    return replace(quote, price=limit, entrants=covered, lacks_time=False)

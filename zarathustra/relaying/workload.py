@@ -1,0 +1,44 @@
+"""The cost of scoring one entry of a fixed architecture, from which relayers quote and book their evaluator's time."""
+
+from dataclasses import dataclass
+from typing import Final, Self
+
+from zarathustra.formats.measures import WORK_PER_SECOND
+from zarathustra.formats.parameters import compute_max_base_bytes
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.work import compute_holdout_work
+
+BASE_BYTES_PER_SECOND: Final = 32 << 20  # the evaluator receives and loads the base again for every entry
+SLOW_SECONDS: Final = 4.0
+
+
+@dataclass(frozen=True)
+class Workload:
+    """An entry's engine, its work on the whole test set, and an upper bound of the frozen base that it needs."""
+
+    engine: str
+    work: int
+    base_bytes: int = 0
+
+    @classmethod
+    def of(cls, spec: ProjectSpec) -> Self | None:
+        """Return a competition's workload, or None if each entry brings its own graph. Raises Invalid."""
+        if spec.has_open_architecture or not spec.is_competition:
+            return None
+        architecture = spec.fixed_architecture
+        base_bytes = compute_max_base_bytes(architecture) if spec.has_own_module else 0
+        return cls(architecture.engine, compute_holdout_work(architecture, spec.evaluator), base_bytes)
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether the baseline is scored only once. A fast one runs beside every entry, as a check of the evaluator."""
+        return self._run_seconds > SLOW_SECONDS
+
+    @property
+    def seconds(self) -> float:
+        """The evaluator's time for each entry."""
+        return self._run_seconds if self.is_slow else 2 * self._run_seconds
+
+    @property
+    def _run_seconds(self) -> float:
+        return self.work / WORK_PER_SECOND + self.base_bytes / BASE_BYTES_PER_SECOND

@@ -23,6 +23,7 @@ from devnet.demo import MISBEHAVIOUR, run_demo
 from devnet.faucet import fund
 from devnet.monitoring import PROGRAM, start_prometheus
 from devnet.network import build_specs, run_devnet, start_services
+from devnet.new_market import add_market
 from devnet.parts.chain import ChainError
 from devnet.parts.chains import DEFAULT_CHAIN
 from devnet.parts.kafka_jars import KafkaSetupError
@@ -34,7 +35,9 @@ from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
 from devnet.summary import print_closing, write_summary
 from devnet.up import stay_up
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem
+from zarathustra.sdk.network.config import load_network
 from zarathustra.telemetry.log import configure_logging
 
 # Only votes in the certificate are paid, so the aggregator waits for manually added operators, which are slower.
@@ -52,8 +55,8 @@ def main() -> int:
         parser.error(f"--monitoring needs {PROGRAM}, which is not installed")
     if (arguments.address is None) == (arguments.command == "fund"):
         parser.error("`fund` needs an address, and the other commands take none")
-    if (arguments.separate_evaluators or arguments.sites) and arguments.command != "up":
-        parser.error("only `up` takes --separate-evaluators and --sites")
+    if (arguments.separate_evaluators or arguments.sites or arguments.add_market) and arguments.command != "up":
+        parser.error("only `up` takes --separate-evaluators, --sites and --add-market")
     try:
         arguments.load = Load(arguments.contributors, arguments.rate, arguments.seconds)
     except ValueError as error:
@@ -97,7 +100,9 @@ def give_coins(address: str, directory: Path | None, console: Console) -> int:
 def build_command(arguments: argparse.Namespace, directory: Path, console: Console) -> Coroutine[object, object, int]:
     """Return the coroutine of the chosen command. Its result is the exit status."""
     if arguments.command == "up":
-        stay = partial(up, is_separate=arguments.separate_evaluators, site_count=arguments.sites)
+        stay = partial(
+            up, is_separate=arguments.separate_evaluators, site_count=arguments.sites, adds_market=arguments.add_market
+        )
         return stay(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
     chain_name = arguments.chain or DEFAULT_CHAIN
     if arguments.command == "chaos":
@@ -140,6 +145,7 @@ async def up(
     monitoring: bool,
     is_separate: bool = False,
     site_count: int | None = None,
+    adds_market: bool = False,
 ) -> int:
     """Start or resume a local network, and keep it running until the user stops it."""
     progress = Progress(console)
@@ -147,6 +153,10 @@ async def up(
     if is_separate:
         specs = partial(separate_evaluators, specs)
     async with keep_devnet(directory, progress, chain_name=chain_name, site_count=site_count) as devnet:
+        if adds_market:
+            with progress.step(f"A market with contracts {NEWEST.name}"):
+                await add_market(directory, devnet.chain.url)
+            devnet.network = load_network(devnet.network_file)
         await start_services(devnet, progress, specs(devnet))
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")

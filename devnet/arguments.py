@@ -37,6 +37,7 @@ def build_parser() -> argparse.ArgumentParser:
 
     add = parser.add_argument_group("Options of up").add_argument
     add("--separate-evaluators", action="store_true", help="Give each operator its own evaluator service.")
+    add("--add-market", action="store_true", help="Give a network of an earlier release this release's market.")
     add("--sites", type=int, choices=(1, 2, 3), help=f"The number of brokers, stores and gateways. By default {SITES}.")
 
     add = parser.add_argument_group("Options of chaos").add_argument

@@ -1,8 +1,9 @@
 """Reads and writes Secrets and ConfigMaps in the Kubernetes cluster that this process runs in.
 
-The pod's service account may write these in its namespace, and nothing else.
+The pod's service account may write these in its namespace. It can read a Secret only to add a market.
 """
 
+import base64
 import os
 import ssl
 from collections.abc import AsyncIterator, Mapping
@@ -13,6 +14,8 @@ from typing import Final, Literal
 
 import aiohttp
 from yarl import URL
+
+from zarathustra.system.atomic_files import PRIVATE, replace_file
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")  # where Kubernetes mounts it
 DEVELOPMENT_PREFIX: Final = "development-"  # of the key files from `devnet.keys`; dropped in a Secret
@@ -38,6 +41,15 @@ class Cluster:
                 return {}
             response.raise_for_status()
             return dict((await response.json())["data"])
+
+    async def download_keys(self, name: str, folder: Path) -> None:
+        """Restore the folder of development keys that `read_files` has put into one of the release's Secrets."""
+        async with self.session.get(f"{self._path('Secret')}/{self.release}-{name}") as response:
+            response.raise_for_status()
+            files = (await response.json())["data"]
+        folder.mkdir(mode=0o700, exist_ok=True)  # noqa: ASYNC240  # nothing else runs
+        for key, content in files.items():
+            replace_file(folder / f"{DEVELOPMENT_PREFIX}{key}", base64.b64decode(content), mode=PRIVATE)
 
     async def write(self, kind: Literal["ConfigMap", "Secret"], name: str, files: Mapping[str, Path]) -> None:
         """Create or replace a Kubernetes ConfigMap or Secret with the contents of these files."""

@@ -2,7 +2,8 @@
 
 It writes `deployment.json`, the development keys, and each site's list of operators to `--directory`. With
 `--release`, it runs in a Kubernetes cluster and also stores them as Secrets and ConfigMaps of that Helm release. A
-network that has already been bootstrapped keeps its contracts and keys, and gets updated network files.
+network that has already been bootstrapped keeps its contracts and keys, and gets updated network files. With
+`--add-market`, it also gets a new market.
 """
 
 import argparse
@@ -27,11 +28,13 @@ from devnet.bootstrap import (
 )
 from devnet.cluster import Cluster, in_cluster, read_files
 from devnet.keys import create_administrator_key, create_operator_keys, create_relayer_key, format_operators
+from devnet.new_market import add_market
 from devnet.parts.funding import LastingChain, fund_account, identify_chain
 from devnet.published_ports import use_published_ports
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.chain.abi import GOVERNANCE
+from zarathustra.chain.contract_releases import NEWEST, RELEASES
 from zarathustra.chain.deployments.deploy_parameters import GUARANTEE_FIELDS, HOLDOUT_FIELDS, DeploymentParameters
 from zarathustra.chain.deployments.deployment import dump_record, load_record
 from zarathustra.chain.nodes.quantities import format_data
@@ -42,6 +45,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SetVersion
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.administration.new_market import has_market_since
 from zarathustra.sdk.administration.private_network import PRESET
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
@@ -67,6 +71,7 @@ class Parts:
 
     `bootstrap_servers` is the first site's Kafka, and `other_brokers` are those of further sites. `gateway_urls` is
     empty, or has one URL for each site. The network file announces `formats`, and `engines` unless that is empty.
+    `market` names the release of the contracts whose market an older network is to get.
     """
 
     rpc_url: str
@@ -79,6 +84,7 @@ class Parts:
     relayer_url: str = ""
     engines: tuple[str, ...] = ()
     formats: tuple[str, ...] = OPT_IN_FORMATS
+    market: str = ""
 
     @property
     def brokers(self) -> tuple[str, ...]:
@@ -99,6 +105,7 @@ def main() -> int:
     parser.add_argument("--network-config", default="network", help="that release's ConfigMap for the network files")
     parser.add_argument("--engines", type=_split_names, default=(), help="the operators' engines, comma-separated")
     parser.add_argument("--formats", type=_split_names, default=OPT_IN_FORMATS, help="their FORMATS; by default, all")
+    parser.add_argument("--add-market", default="", metavar=NEWEST.name, help="give an older network this market")
     arguments = parser.parse_args()
     first, *others = arguments.bootstrap_servers
     if (others or arguments.gateway_url) and len(arguments.gateway_url) != 1 + len(others):
@@ -114,6 +121,7 @@ def main() -> int:
         relayer_url=arguments.relayer_url,
         engines=arguments.engines,
         formats=arguments.formats,
+        market=arguments.add_market,
     )
     configure_logging("testnet", stream=sys.stdout)
     try:
@@ -145,6 +153,8 @@ async def run(parts: Parts, directory: Path, release: str | None, *, network_con
             if cluster is not None and not is_founded:
                 await publish(cluster, parts, directory)
             await equip_services(parts, rpc, directory, cluster)
+        if parts.market:
+            await add_requested_market(parts, directory, cluster)
         await update_network_files(parts, directory, cluster, network_config)
     get_logger().info("The network was founded before" if is_founded else "The network is founded")
 
@@ -167,11 +177,25 @@ async def equip_services(parts: Parts, rpc: Rpc, directory: Path, cluster: Clust
         await cluster.write("Secret", "relayer", read_files(directory / "relayer"))
 
 
+async def add_requested_market(parts: Parts, directory: Path, cluster: Cluster | None) -> None:
+    """Add the market. The request names a release, so that a saved setting never adds a later release's market."""
+    record = load_record(directory / DEPLOYMENT)
+    if any(release.name == parts.market and has_market_since(record, release) for release in RELEASES):
+        return
+    if parts.market != NEWEST.name:
+        raise Invalid(Reason.BAD_SETTING, f"this release can add the market {NEWEST.name}, but not {parts.market}")
+    if cluster is not None:
+        await cluster.download_keys("administrator", directory / "administrator")
+    await add_market(directory, parts.rpc_url)
+    get_logger().info("The market is added", contracts=NEWEST.name)
+
+
 async def update_network_files(parts: Parts, directory: Path, cluster: Cluster | None, network_config: str) -> None:
-    """Announce the current formats, engines and services, to clients inside and outside the containers."""
+    """Announce the current markets, formats, engines and services, to clients inside and outside the containers."""
     previous = load_network_file(directory / NETWORK)
     file = replace(
         previous,
+        record=load_record(directory / DEPLOYMENT),
         engines=parts.engines or previous.engines,
         formats=parts.formats,
         upload_url=parts.upload_url,
@@ -181,7 +205,10 @@ async def update_network_files(parts: Parts, directory: Path, cluster: Cluster |
     save_network(use_published_ports(file), directory / PUBLIC_NETWORK)
     if cluster is not None:
         await cluster.write("ConfigMap", "deployment", {name: directory / name for name in (DEPLOYMENT, NETWORK)})
-        await cluster.write("ConfigMap", network_config, {name: directory / name for name in (NETWORK, PUBLIC_NETWORK)})
+        files = {name: directory / name for name in (DEPLOYMENT, NETWORK, PUBLIC_NETWORK)}
+        await cluster.write("ConfigMap", network_config, files)
+        if parts.market:  # the pods wait for this copy, and return to the other if a later upgrade omits the value
+            await cluster.write("ConfigMap", f"{network_config}-{parts.market}", files)
 
 
 async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:

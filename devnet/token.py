@@ -3,7 +3,6 @@
 The administrator allows them through the timelock, like any other token.
 """
 
-import asyncio
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,12 +12,11 @@ from typing import Final
 from zarathustra.chain.abi import Abi, encode_arguments, encode_call, parse_abi
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.governing.administration import set_token
-from zarathustra.chain.governing.timelock import OperationState, ScheduledOperation
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.administration.calls import execute_call, open_administrator, perform
+from zarathustra.sdk.administration.calls import open_administrator, perform_and_wait
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.signing.keys import EcdsaSecretKey
 
@@ -100,9 +98,4 @@ async def allow_tokens(
     """Allow tokens for projects: schedule the calls at the timelock, wait for its delay, and execute them."""
     calls = [set_token(token, min_fee) for token, min_fee in min_fees.items()]
     async with open_administrator(file, key, poll_seconds=poll_seconds) as administrator:
-        results = [await perform(administrator, call) for call in calls]
-        for call, result in zip(calls, results, strict=True):
-            if isinstance(result, ScheduledOperation):  # without a timelock, the call was executed directly
-                while (await administrator.reader.fetch_operation(result.operation_id)).state is OperationState.WAITING:
-                    await asyncio.sleep(poll_seconds)
-                await execute_call(administrator, call)
+        await perform_and_wait(administrator, calls, poll_seconds=poll_seconds)

@@ -88,7 +88,9 @@ class Deployment:
         """Return the market contract that holds a project. Raises Invalid(NOT_FOUND) if its market is unknown."""
         market = self.markets.get(market_of(project_id))
         if market is None:
-            raise Invalid(Reason.NOT_FOUND, "no market in the deployment file has this project", project=project_id)
+            error = Invalid(Reason.NOT_FOUND, "no market in the deployment file has this project", project=project_id)
+            error.add_note("If the network has a new market, save its current file with `zarathustra network add`.")
+            raise error
         return market
 
     def get_release(self, project_id: ProjectId) -> Release:

@@ -25,7 +25,7 @@ COMMANDS: Final[Mapping[str, Sections]] = {
     },
     "network": {
         "Use a network": "add list",
-        "Run your own network": "create admit allow set-address upgrade",
+        "Run your own network": "create admit allow set-address upgrade add-market",
     },
     "operator": {
         "Set up and check": "check-server init doctor status",

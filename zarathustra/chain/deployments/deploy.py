@@ -12,6 +12,7 @@ from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, MarketRecord
 from zarathustra.chain.deployments.factory import (
     OnStep,
+    Planner,
     Progress,
     Step,
     fetch_attempts,
@@ -173,6 +174,17 @@ async def deploy_market(
     ETH and `tokens` keep the minimum fees and prize caps that they have in the newest market so far.
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
+    finished = await find_or_create(sender, rpc, await fetch_market_plan(rpc, record, number, tokens))
+    contracts = await insist(lambda: fetch_contracts(rpc, finished.addresses))
+    market = MarketRecord(number, await insist(lambda: fetch_first_block(rpc, finished)), contracts)
+    markets = sorted((*record.markets, market), key=lambda one: one.number)
+    extended = replace(record, markets=tuple(markets))
+    await insist(lambda: validate_deployment(rpc, extended))
+    return extended
+
+
+async def fetch_market_plan(rpc: Rpc, record: DeploymentRecord, number: int, tokens: Iterable[Address]) -> Planner:
+    """Return the plan that `deploy_market` follows."""
     parameters = replace(record.parameters, tokens=await _fetch_tokens(rpc, record, tokens), coin_prize_cap=Wei(0))
 
     def plan(factory: Address) -> list[Step]:
@@ -181,13 +193,7 @@ async def deploy_market(
         arguments = build_arguments(record.addresses | own, parameters, market=number)
         return [Step(name, nonce, own[name], arguments[name]) for nonce, name in nonces.items()]
 
-    finished = await find_or_create(sender, rpc, plan)
-    contracts = await insist(lambda: fetch_contracts(rpc, finished.addresses))
-    market = MarketRecord(number, await insist(lambda: fetch_first_block(rpc, finished)), contracts)
-    markets = sorted((*record.markets, market), key=lambda one: one.number)
-    extended = replace(record, markets=tuple(markets))
-    await insist(lambda: validate_deployment(rpc, extended))
-    return extended
+    return plan
 
 
 async def _fetch_tokens(rpc: Rpc, record: DeploymentRecord, tokens: Iterable[Address]) -> tuple[TokenParameters, ...]:

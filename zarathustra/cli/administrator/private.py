@@ -8,8 +8,10 @@ from typing import Any, Final
 import click
 from yarl import URL
 
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import load_toml
+from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.cli import start
 from zarathustra.cli.administrator.address import address_options, build_address, show_address
 from zarathustra.cli.administrator.deploy import echo_step
@@ -23,7 +25,13 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.version import VERSION
-from zarathustra.sdk.administration.private_chain import admit_account, announce_large_models, bootstrap_network
+from zarathustra.sdk.administration.new_market import has_market_since
+from zarathustra.sdk.administration.private_chain import (
+    add_market,
+    admit_account,
+    announce_large_models,
+    bootstrap_network,
+)
 from zarathustra.sdk.administration.private_network import CHAIN_URL, PrivateFolder
 from zarathustra.sdk.administration.server_address import ServerAddress, format_ranges, parse_ranges
 from zarathustra.sdk.administration.upgrade import plan_upgrade
@@ -31,6 +39,7 @@ from zarathustra.sdk.network.config import load_network
 
 TEMPLATES: Final = start.FOLDER / "deploy" / "compose"
 UP: Final = "docker compose up -d --wait"
+RESTART: Final = f"docker compose down && {UP}"  # `up` alone notices no change in a mounted file
 EVERYBODY: Final = "anybody who can reach the server"
 
 
@@ -85,10 +94,7 @@ def admit(folder: Path, address: Address, balance: Wei, as_operator: bool, as_js
 
     Run it again to top the account up. Entrants of competitions need no admission.
     """
-    private = PrivateFolder(folder)
-    private.validate()
-    if not private.network_file.exists():
-        raise Invalid(Reason.BAD_SETTING, f"the network has not started: run `docker compose up -d --wait` in {folder}")
+    private = _require_started(folder)
     work = partial(admit_account, account=address, balance=balance, as_operator=as_operator)
     held = act(load_network(private.network_file), private.load_administrator_key(), work)
     rows = {
@@ -161,8 +167,43 @@ def upgrade(folder: Path, image: str | None, replace_edited: bool, as_json: bool
             for line in lines:
                 steps.add("changed", f"{file}: {line}")
         steps.add("previous files", backup, backup=str(backup))
-        # `up` alone notices no change in a mounted file.
-        steps.add("apply it with", f"cd {folder} && docker compose down && {UP}")
+        steps.add("apply it with", f"cd {folder} && {RESTART}")
     else:
         steps.add("up to date", f"{folder} has the files of {VERSION}")
+    deployment_file = planned.folder.deployment_file
+    if deployment_file.exists() and not has_market_since(load_record(deployment_file), NEWEST):
+        steps.add("warning", "this network's market lets contributors be paid repeatedly for the same progress")
+        steps.add("new market", f"once all operators have upgraded, run `zarathustra network add-market {folder}`")
     steps.finish()
+
+
+@click.command("add-market")
+@click.argument("folder", type=FOLDER)
+@json_option
+def add_market_command(folder: Path, as_json: bool) -> None:
+    """Give the running private network in FOLDER this release's market, for its new projects.
+
+    Existing projects continue in their own market. All operators must have upgraded, because earlier releases cannot
+    read the new network file. This takes about a minute, and it is safe to run it more than once.
+    """
+    private, steps = _require_started(folder), Steps(as_json=as_json)
+    url = private.read_variables()["URL"]
+    record = asyncio.run(add_market(private))
+    number = record.deployment.newest_market
+    steps.note(market=number, contracts=NEWEST.name)
+    if record.markets:  # also after a repetition, since the first run may have stopped before it printed these steps
+        steps.add("market", f"{number}, with contracts {NEWEST.name}")
+        steps.add("other operators", f"restart their services with {private.deployment_file}")
+        steps.add("apply it with", f"cd {folder} && {RESTART}")
+        steps.add("users then run", f"zarathustra network add THEIR-PROFILE {url} --allow-private-network")
+    else:
+        steps.add("up to date", f"the network was founded with contracts {NEWEST.name}")
+    steps.finish()
+
+
+def _require_started(folder: Path) -> PrivateFolder:
+    private = PrivateFolder(folder)
+    private.validate()
+    if not private.network_file.exists():
+        raise Invalid(Reason.BAD_SETTING, f"the network has not started: run `{UP}` in {folder}")
+    return private

@@ -214,6 +214,7 @@ def keep_password_command(account: Account, as_json: bool) -> None:
             "allow": "zarathustra.cli.administrator.private:allow",
             "set-address": "zarathustra.cli.administrator.private:set_address",
             "upgrade": "zarathustra.cli.administrator.private:upgrade",
+            "add-market": "zarathustra.cli.administrator.private:add_market_command",
             "bootstrap": "zarathustra.cli.administrator.private:bootstrap",
         }
     ),

@@ -1,6 +1,7 @@
 """Sends administrators' calls, either directly or by scheduling and later executing them through the timelock."""
 
-from collections.abc import AsyncIterator, Iterable
+import asyncio
+from collections.abc import AsyncIterator, Iterable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -100,6 +101,16 @@ async def perform(administrator: Administrator, call: AdminCall) -> Receipt | Sc
         contract = SendingContract(administrator.sender, call.get_target(record))
         return (await contract.send(call.function, *call.arguments)).receipt
     return await schedule(administrator, (call.to_timelock_call(record),))
+
+
+async def perform_and_wait(administrator: Administrator, calls: Sequence[AdminCall], *, poll_seconds: float) -> None:
+    """Perform calls, and execute those that need the timelock after its delay, which is short on a test network."""
+    results = [await perform(administrator, call) for call in calls]
+    for call, result in zip(calls, results, strict=True):
+        if isinstance(result, ScheduledOperation):
+            while (await administrator.reader.fetch_operation(result.operation_id)).state is OperationState.WAITING:
+                await asyncio.sleep(poll_seconds)
+            await execute_call(administrator, call)
 
 
 async def schedule(administrator: Administrator, calls: tuple[TimelockCall, ...]) -> ScheduledOperation:

@@ -1,4 +1,4 @@
-"""The administrator's transactions on a private chain: its first contracts and operator, and play money for hosts."""
+"""The administrator's transactions on a private chain: its contracts, its first operator, and play money for hosts."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -12,10 +12,15 @@ from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.flights import Transaction
 from zarathustra.chain.standing import fetch_is_admitted, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import EXACT, FLOAT32, FLOAT32_LARGE
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.administration.deployer import deploy_contracts
+from zarathustra.sdk.administration.folder_release import load_release
+from zarathustra.sdk.administration.new_market import add_newest_market, build_changed_files
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import NetworkFile, dump_network, load_network_file
@@ -60,6 +65,22 @@ async def _found_operator(client: Client, keys: KeyFolder, record: DeploymentRec
         await register_keys(client, keys, stake=stake, stake_token=record.parameters.stake_token)
     if not await client.reader.market.fetch_latest_set_version():  # so that the network works as soon as it is up
         await client.governance.seal_operator_set()
+
+
+async def add_market(folder: PrivateFolder) -> DeploymentRecord:
+    """Give the running network the newest market, and update its files, which the services read at their next start.
+
+    Raises Invalid(BAD_SETTING) if the folder still runs an earlier release, whose services could not read those files.
+    """
+    if (version := load_release(folder.path).version) != VERSION:
+        advice = f"first run `zarathustra network upgrade {folder.path}`"
+        raise Invalid(Reason.BAD_SETTING, f"{folder.path} runs release {version}, which lacks the new market: {advice}")
+    published = load_network_file(folder.network_file)
+    current = replace(published, record=load_record(folder.deployment_file))
+    record = await add_newest_market(current, folder.load_administrator_key())
+    for name, text in build_changed_files(published, record).items():
+        folder.save(f"public/{name}", text.encode())
+    return record
 
 
 def announce_large_models(folder: PrivateFolder, *, is_enabled: bool) -> None:

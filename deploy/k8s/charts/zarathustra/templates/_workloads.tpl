@@ -67,6 +67,9 @@ From values to workloads:
       {{- if and $root.Values.testnet.enabled (eq $service "portal") -}}
         {{- include "zarathustra.publishNetworkFile" (dict "root" $root "settings" $settings) -}}
       {{- end -}}
+      {{- if and $root.Values.testnet.enabled $root.Values.testnet.addMarket -}}
+        {{- include "zarathustra.awaitMarket" (dict "root" $root "settings" $settings) -}}
+      {{- end -}}
       {{- $workload := dict "name" $name "service" $service "operator" $operator "spec" $spec "settings" $settings -}}
       {{- $list = append $list $workload -}}
     {{- end -}}

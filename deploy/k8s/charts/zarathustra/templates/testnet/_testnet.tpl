@@ -1,6 +1,6 @@
 {{- /* The default FORMATS. It is not a value, because `helm upgrade --reuse-values` would keep the previous list. */ -}}
 {{- define "zarathustra.testnetFormats" -}}
-evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,float32,architecture/2,architecture/3,architecture/4,architecture/5
+evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,float32,architecture/2,architecture/3,architecture/4,architecture/5
 {{- end }}
 
 {{- /* The defaults of releases 0.3.0 to 0.7.0, which had the list among their values. */ -}}
@@ -51,7 +51,19 @@ The ConfigMap with the network files, without the release's name. The name chang
 waits for the founding Job during an upgrade. Under a fixed name, it would start with the previous files.
 */ -}}
 {{- define "zarathustra.networkConfig" -}}
+{{ include "zarathustra.networkConfigStem" . }}{{ with .Values.testnet.addMarket }}-{{ . }}{{ end }}
+{{- end }}
+
+{{- define "zarathustra.networkConfigStem" -}}
 network-{{ include "zarathustra.announced" . | sha256sum | trunc 8 }}
+{{- end }}
+
+{{- /* Makes a service restart, and wait until the founding Job has added the market; dict "root" $ "settings" …. */ -}}
+{{- define "zarathustra.awaitMarket" -}}
+{{- if .settings.DEPLOYMENT_FILE -}}
+  {{- $name := printf "%s-%s" .root.Release.Name (include "zarathustra.networkConfig" .root) -}}
+  {{- $_ := set .settings "DEPLOYMENT_FILE" (dict "configMap" $name "key" "deployment.json") -}}
+{{- end -}}
 {{- end }}
 
 {{- /* Makes a portal publish the network file, unless it has its own endpoints; dict "root" $ "settings" …. */ -}}

@@ -21,6 +21,9 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [configmaps], verbs: [get, create, update]}
   - {apiGroups: [""], resources: [secrets], verbs: [create, update]}
+  {{- if .Values.testnet.addMarket }}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name }}-administrator], verbs: [get]}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -49,7 +52,10 @@ template:
           - --rpc-url=http://{{ .Release.Name }}-chain:8545
           - --bootstrap-servers={{ .Release.Name }}-kafka:9092
           {{- include "zarathustra.announced" . | nindent 10 }}
-          - --network-config={{ include "zarathustra.networkConfig" . }}
+          - --network-config={{ include "zarathustra.networkConfigStem" . }}
+          {{- with .Values.testnet.addMarket }}
+          - --add-market={{ . }}
+          {{- end }}
           - --operators={{ .Values.testnet.operators }}
           - --directory=/var/lib/founding
           - --release={{ .Release.Name }}

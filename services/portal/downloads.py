@@ -107,6 +107,7 @@ class Downloads:
             web.get(f"{project}/champion.svg", self.on_badge),
             web.get(f"{project}/files/{{name}}", self.on_file),
             web.get(f"{project}/submissions/{{submission}}/receipt.json", self.on_receipt),
+            web.get(f"{project}/submissions/{{submission}}/model.safetensors", self.on_champion),
         ]
 
     async def on_network(self, request: web.Request) -> web.Response:
@@ -166,15 +167,30 @@ class Downloads:
             if name == "metadata.json" and project.metadata_cid != project.published_metadata_cid:
                 return respond(request, await self._fetch_edited_metadata(project), BINARY)
             cid = await self._find_file(project, name)
-            size = await self._artefacts.prepare(cid, max_bytes=MAX_FILE_BYTES)
-            if is_known(request, cid):
-                return web.Response(status=304, headers=build_cache_headers(cid))
-            response = web.StreamResponse(headers={**HEADERS, **build_cache_headers(cid)})
-            response.headers["Content-Disposition"] = f'attachment; filename="{name}"'
-            response.content_type, response.content_length = BINARY, size
-            await response.prepare(request)
-            if request.method != "HEAD":
-                await self._send_file(response, cid)
+            return await self._send_attachment(request, cid, name)
+
+    async def on_champion(self, request: web.Request) -> web.StreamResponse:
+        """Serve the weights of the baseline or of a winner. Anybody could host files here as losing submissions."""
+        asked = read_request(request, has_parts=False)
+        project_id, index = asked.get_number("project"), asked.get_number("submission")
+        async with self._database.read() as connection:
+            champions = await queries.list_champions(connection, project_id)
+        cid = next((champion.parameters_cid for champion in champions if champion.index == index), None)
+        if cid is None:
+            raise Invalid(Reason.NOT_FOUND, "this submission is not one of the project's champions")
+        with self._places.hold(name_client(request, self._settings.client_address_header)):
+            return await self._send_attachment(request, cid, f"champion-{project_id}-{index}.safetensors")
+
+    async def _send_attachment(self, request: web.Request, cid: str, name: str) -> web.StreamResponse:
+        size = await self._artefacts.prepare(cid, max_bytes=MAX_FILE_BYTES)
+        if is_known(request, cid):
+            return web.Response(status=304, headers=build_cache_headers(cid))
+        response = web.StreamResponse(headers={**HEADERS, **build_cache_headers(cid)})
+        response.headers["Content-Disposition"] = f'attachment; filename="{name}"'
+        response.content_type, response.content_length = BINARY, size
+        await response.prepare(request)
+        if request.method != "HEAD":
+            await self._send_file(response, cid)
         return response
 
     async def _send_file(self, response: web.StreamResponse, cid: str) -> None:

@@ -354,4 +354,4 @@ def _build_missing_option_error(context: click.Context, parameter: click.Paramet
 def champion_option(command: F) -> F:
     """Add --champion, which selects one of a project's earlier champions."""
     text = "Take this earlier champion, as `project show` lists it. The baseline is 0."
-    return click.option("--champion", type=StrictIntRange(0, 2**32 - 1), metavar="SUBMISSION", help=text)(command)
+    return click.option("--champion", type=INDEX, metavar="SUBMISSION", help=text)(command)

@@ -16,7 +16,7 @@ from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, Submiss
 
 KEPT_BLOCKS: Final = 201_600  # four weeks of 12 s blocks: time for disputes, and to download the winner
 BASELINE: Final = SubmissionIndex(0)
-REMEMBERED_CHAMPIONS: Final = 3  # the last one, the one it beat, and one more in case a dispute undoes the last win
+REMEMBERED_CHAMPIONS: Final = 25  # owners can go back to these; an owner's own cheap wins must not fill the memory
 MAX_CID_LENGTH: Final = 64  # as in `ProjectRules.sol`
 REMEMBERED_METADATA: Final = 32  # replacements; they hold the project's announcements and the history of its edits
 
@@ -147,6 +147,11 @@ class History:
     def archived(self) -> frozenset[SubmissionIndex]:
         """The submissions that `predict` and `verify` need: the baseline, the champion and the model that it beat."""
         return frozenset((BASELINE, *self.champions[-2:])).intersection(self.models)
+
+    @property
+    def earlier_champions(self) -> list[SubmissionIndex]:
+        """The remembered champions that are not `archived`, newest first."""
+        return sorted(set(self.champions).intersection(self.models) - self.archived, reverse=True)
 
     def list_pending(self, head: BlockNumber) -> list[SubmissionIndex]:
         """Return the revealed submissions without a verdict. A baseline whose task has run out waits for its owner."""

@@ -24,6 +24,7 @@ class Priority(IntEnum):
     GUARANTEED = auto()  # an admitted competition, which stays whatever the budget
     COMPETITION = auto()  # one that asks for admission
     NEEDED = auto()  # any other unfinished project, or a finished one with a winner
+    FALLBACK = auto()  # an earlier champion, to which an owner can go back
     OPTIONAL = auto()  # a losing model, or a project that ended without a winner
 
 

@@ -103,6 +103,11 @@ def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[Bl
             )
         for index in filter(None, pending):
             yield single(manifest.get_sizes(manifest.models[index]))
+    fallbacks = history.earlier_champions if Tier.ACTIVE in tiers else []
+    for age, index in enumerate(fallbacks, start=1):
+        # Older ones count less, so that one project's long history cannot displace the latest champions of others.
+        sizes = manifest.get_sizes(manifest.models[index])
+        yield single(sizes, fees=applicant.fee / age, priority=Priority.FALLBACK)
     for index in history.list_recent(head):
         yield single(manifest.get_sizes(manifest.models[index]), priority=Priority.OPTIONAL)
 

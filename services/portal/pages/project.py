@@ -11,6 +11,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
 from services.portal.derived.runner import MAX_MODEL_BYTES
+from services.portal.pages.collapse import read_collapse
 from services.portal.pages.description import read_description, write_description
 from services.portal.pages.markdown import render_markdown
 from services.portal.pages.metric import find_metric
@@ -85,6 +86,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "record": await read_owner_record(connection, project.owner) if project.competition else None,
         "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,
         "plots": await _build_plots(connection, project, champions),
+        "collapse": await read_collapse(connection, project),
         "wins": [one for one in champions if one.reward][-MAX_WINS:],
     }
 

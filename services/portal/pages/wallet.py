@@ -14,6 +14,7 @@ from yarl import URL
 
 from services.portal.api.endpoints import Question, read_account_name, read_request
 from services.portal.api.responses import build_policy
+from services.portal.pages.collapse import read_collapse
 from services.portal.pages.server import Find, PageHandler, PageServer
 from services.portal.projection.actions import may_close
 from services.portal.projection.database import Database
@@ -171,6 +172,7 @@ class WalletPages:
         return {
             "project": project,
             "owned": await read_owned(connection, project, clock),
+            "collapse": await read_collapse(connection, project),
             "may_close": may_close(project, release, clock.block_at or project.created_at),
             "bound": await queries.read_confidence_bound(connection, winner) if winner else None,
         }

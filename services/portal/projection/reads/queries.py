@@ -78,6 +78,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import Abstained, AttestationSigned
 from zarathustra.core.offers import Offer
+from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
@@ -273,6 +274,14 @@ async def list_champions(connection: AsyncConnection, project_id: int) -> Sequen
     found = [msgspec.json.decode(document, type=Submission) for document in documents]
     unique = {one.index: one for one in found if one.reward_status != "RETURNED"}
     return [unique[index] for index in sorted(unique)]
+
+
+async def list_scored(connection: AsyncConnection, project_id: int, limit: int) -> Sequence[Submission]:
+    """Return a project's latest submissions whose verdicts have scores."""
+    is_scored = submissions.c.status.in_([outcome.name for outcome in SCORED])
+    query = select(submissions.c.document).where(submissions.c.project_id == project_id, is_scored)
+    documents = await connection.scalars(query.order_by(submissions.c.index.desc()).limit(limit))
+    return [msgspec.json.decode(document, type=Submission) for document in documents]
 
 
 async def list_operators(connection: AsyncConnection, part: Part) -> Page[Operator]:

@@ -43,6 +43,31 @@ async def test_pages_show_the_owners_metric_the_real_reward_and_the_published_so
         assert (await site.ask("/projects/1/files/model.py"))[2].startswith(b"class Net")
 
 
+async def test_pages_warn_of_a_collapsed_champion_and_serve_only_champions_weights(tmp_path):
+    def meet(blocks, champion_score):
+        return [
+            [replace(fact, champion_score=champion_score) if hasattr(fact, "outcome") else fact for fact in facts]
+            for facts in blocks
+        ]
+
+    chain, store = MarketChain(), MemoryStore()
+    evaluator = await store.add(f"{GOAL_DECLARATION}\ndef evaluate(model, rng): ...\n".encode())
+    models = [b"baseline", b"sound", b"fragile", b"loser"]
+    cids = [await store.add(model) for model in models]
+    for project, later_score in ((1, -3_000_000), (2, 590_000)):
+        chain.mine(*publish(project, evaluator_cid=evaluator, parameters_cid=cids[0]))
+        chain.mine(*enter(project, 1, Outcome.IMPROVED, 600_000, parameters_cid=cids[1]))
+        chain.mine(*meet(enter(project, 2, Outcome.IMPROVED, 610_000, parameters_cid=cids[2]), 600_000))
+        chain.mine(*meet(enter(project, 3, Outcome.NOT_IMPROVED, 0, parameters_cid=cids[3]), later_score))
+    async with open_site(tmp_path, chain, store=store) as site:
+        for path in ("/projects/1", "/projects/1/manage"):
+            await site.wait_for(path, "project pull 1 --champion 1")
+        await site.wait_for("/projects/2", "/submissions/1/model.safetensors")
+        assert b"collapsed" not in (await site.ask("/projects/2"))[2]
+        *served, refused = [await site.ask(f"/projects/1/submissions/{index}/model.safetensors") for index in range(4)]
+        assert ([body for *_, body in served], refused[0]) == (models[:3], 404)
+
+
 async def test_stopped_project_asks_for_a_top_up_and_links_only_its_owners_successor(tmp_path):
     chain, store = MarketChain(), MemoryStore()
     source = f"{GOAL_DECLARATION}\ndef evaluate(model, rng): ...\n"

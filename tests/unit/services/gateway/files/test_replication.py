@@ -265,6 +265,20 @@ async def test_store_that_loses_its_data_under_a_running_gateway_is_refilled(wor
 
 
 @simulated
+async def test_earlier_champions_outlast_losers_and_make_way_for_a_pending_model(world: World) -> None:
+    project = world.catalog.open(world.publish("baseline"))
+    loser, *winners, pending = (world.publish(index, MIB) for index in range(7))
+    for index, model in enumerate([loser, *winners], start=1):
+        world.catalog.reveal(project, model, index)
+        world.catalog.settle(project, index, is_better=model != loser)
+    async with world.run(active=4 * MIB + MIB // 2, archive=0):
+        assert await world.keeps_later(loser, *winners) == [False, False, True, True, True, True]
+        world.catalog.head += KEPT_BLOCKS
+        world.catalog.reveal(project, pending, 7)
+        assert await world.keeps_later(*winners, pending) == [False, False, True, True, True, True]
+
+
+@simulated
 async def test_node_that_is_still_syncing_causes_no_eviction(world: World) -> None:
     world.catalog.open(baseline := world.publish("baseline"), is_competition=True)
     async with world.run():

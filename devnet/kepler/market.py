@@ -83,7 +83,7 @@ async def run_market(owner: Client, clients: Mapping[str, Client], work: Path, p
         measure,
         contributions,
         percent=compute_progress(measure, baseline, project.champion_score),
-        next_step=describe_next_step(measure, project.champion_score, terms),
+        next_step=describe_next_step(measure, project.champion_score, terms, ledger=project.ledger),
         expectations=_check_payments(contributions, terms, project.pool_free),
     )
 

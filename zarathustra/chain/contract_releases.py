@@ -31,6 +31,9 @@ class Release:
     has_separate_holdout_desk: bool = False  # HoldoutDesk is deployed like the other contracts, and not by Holdout
     tries_ecdsa_first: bool = False  # a key's signature stays valid when its account gets code (EIP-7702)
     extends_deadlines: bool = False  # the host of a competition without a prize can move its deadline later
+    caps_rewards: bool = False  # its market has the reward rule CAPPED
+    performer_percent: int = 40  # of a fee
+    poster_percent: int = 10  # of a fee, for the aggregator that posts the certificate in its turn
 
     @property
     def contracts(self) -> tuple[str, ...]:

@@ -159,6 +159,8 @@ class MarketReader:
             champion_score=stored.champion_score,
             open_until=stored.open_until,
             params=params,
+            baseline_score=stored.baseline_score,
+            rewards_paid=stored.rewards_paid,
         )
 
     async def validate_newest_market(self) -> None:

@@ -11,7 +11,7 @@ from zarathustra.chain.contract_releases import NEWEST, Release
 from zarathustra.core.digests import seed
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import CertificateIssued, ConflictFound
-from zarathustra.core.project import FIRST_MARKET, market_of
+from zarathustra.core.project import FIRST_MARKET, PROJECTS_OF_MARKET, market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import (
@@ -83,6 +83,10 @@ class Deployment:
     def get_newest_market(self) -> Contract:
         """Return the market in which new projects are created."""
         return self.markets[self.newest_market]
+
+    def get_newest_release(self) -> Release:
+        """Return the contract version of the market in which new projects are created."""
+        return self.get_release(ProjectId(self.newest_market * PROJECTS_OF_MARKET))
 
     def get_market(self, project_id: ProjectId) -> Contract:
         """Return the market contract that holds a project. Raises Invalid(NOT_FOUND) if its market is unknown."""

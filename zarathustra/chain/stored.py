@@ -5,6 +5,7 @@ from enum import IntEnum
 
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
+from zarathustra.core.rewards import Ledger
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import (
     Address,
@@ -92,6 +93,10 @@ class StoredProject:
     open_until: BlockNumber
     owner_pays_misses: bool
     terms_hash: bytes
+
+    @property
+    def ledger(self) -> Ledger:
+        return Ledger(self.baseline_score, self.rewards_paid)
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.project import ProjectStatus, RewardRule
+from zarathustra.core.rewards import RewardSchedule, compute_min_reward, compute_reward
 from zarathustra.core.types import Wei
 
 TOP_UP_FEES = 20
@@ -40,15 +41,21 @@ class Offer:
     best_reward: Wei | None = None  # what a perfect model earns, if that is known
     min_reward: Wei | None = None  # what the smallest win earns, if that is less than the maximum
 
-    def limit_to(self, headroom: int | None, *, min_gain: int, rule: RewardRule, rate: int) -> "Offer":
-        """Return the offer for a champion that a perfect model beats by `headroom`, which is None if it is unknown."""
-        offer = (
-            self if rule is RewardRule.FIXED else replace(self, min_reward=Wei(min(rate * min_gain, self.max_reward)))
-        )
+    def limit_to(
+        self, headroom: int | None, *, min_gain: int, rule: RewardRule, rate: int, unpaid: int | None = None
+    ) -> "Offer":
+        """Return the offer for a champion that a perfect model beats by `headroom`, which is None if it is unknown.
+
+        `unpaid` is the most that the cap lets a perfect model earn.
+        """
+        terms = RewardSchedule(rule, rate, self.max_reward, min_gain)
+        min_reward = compute_min_reward(terms)
+        offer = self if rule is RewardRule.FIXED else replace(self, min_reward=min_reward)
         if headroom is None:
             return offer
-        reward = self.max_reward if rule is RewardRule.FIXED else min(rate * headroom, self.max_reward)
-        return replace(offer, best_reward=Wei(reward if headroom >= min_gain else 0))
+        if unpaid is not None:  # the perfect score may be only assumed, so the cap must not rule out every win
+            unpaid = max(unpaid, min_reward)
+        return replace(offer, best_reward=compute_reward(terms, headroom, unpaid=unpaid))
 
     @property
     def is_open(self) -> bool:

@@ -138,6 +138,8 @@ class Project:
     champion_score: Micro
     open_until: BlockNumber
     params: ProjectParams
+    baseline_score: Micro = Micro(0)  # this and `rewards_paid` are 0 if the reward rule is FIXED
+    rewards_paid: Wei = Wei(0)  # including withheld rewards
 
 
 @dataclass(frozen=True)

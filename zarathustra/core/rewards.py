@@ -8,7 +8,7 @@ rewards total at most the price of the winner's progress since the baseline, plu
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from zarathustra.core.project import RewardRule
+from zarathustra.core.project import Project, RewardRule
 from zarathustra.core.types import Wei
 
 ALLOWANCE_PERCENT: Final = 10  # of the maximum reward
@@ -44,6 +44,13 @@ class Ledger:
     baseline_score: int = 0
     rewards_paid: int = 0
 
+    @classmethod
+    def of(cls, project: Project) -> "Ledger":
+        return cls(project.baseline_score, project.rewards_paid)
+
+
+NO_WINS: Final = Ledger()
+
 
 def compute_reward(terms: RewardTerms, gain: int, *, guaranteed: int = 0, unpaid: int | None = None) -> Wei:
     """Return the reward for a proven gain, or 0 if the model does not win.
@@ -67,12 +74,19 @@ def compute_min_reward(terms: RewardTerms) -> Wei:
 
 def compute_unpaid(terms: RewardTerms, ledger: Ledger, score: int) -> Wei | None:
     """Return the most that the cap lets a model with this score earn, or None if no cap applies."""
-    # Every win pays something, so the baseline is the champion exactly while nothing is paid. A win against the
-    # baseline needs no cap, because both models run on the same data.
-    if terms.reward_rule is not RewardRule.CAPPED or ledger.rewards_paid == 0:
+    if not _is_capped(terms, ledger):
         return None
     price = terms.reward_rate * (score - ledger.baseline_score)
     return Wei(max(0, price + compute_allowance(terms) - ledger.rewards_paid))
+
+
+def compute_score_to_beat(terms: RewardTerms, ledger: Ledger, champion: int) -> int:
+    """Return the lowest score that has the minimum gain over the champion's, and that the cap lets win."""
+    if not _is_capped(terms, ledger):
+        return champion + terms.min_gain
+    needed_price = ledger.rewards_paid + compute_min_reward(terms) - compute_allowance(terms)
+    needed_progress = -(-needed_price // terms.reward_rate)
+    return max(champion + terms.min_gain, ledger.baseline_score + needed_progress)
 
 
 def compute_allowance(terms: RewardTerms) -> Wei:
@@ -83,3 +97,9 @@ def compute_allowance(terms: RewardTerms) -> Wei:
 def is_paid_for(terms: RewardTerms, unpaid: int | None) -> bool:
     """Return whether the cap leaves less than the smallest reward, which turns a proven gain into NOT_IMPROVED."""
     return unpaid is not None and unpaid < compute_min_reward(terms)
+
+
+def _is_capped(terms: RewardTerms, ledger: Ledger) -> bool:
+    # A win against the baseline needs no cap, because both models run on the same data. Every win pays something, so
+    # the baseline is the champion exactly while nothing is paid.
+    return terms.reward_rule is RewardRule.CAPPED and ledger.rewards_paid > 0

@@ -84,6 +84,16 @@ def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, ow
     return Plan.REVEAL if outcome is Outcome.NOT_IMPROVED and owner_pays_misses else Plan.WITHHOLD
 
 
+def choose_capped_plan(cap_loss: float, *, is_forced: bool) -> Plan | None:
+    """Decide on an overtaken model that loses half of its reward or more to the cap. Return None for any other.
+
+    An owner could use up the cap with a win of its own, and so get the next model in the queue for little or nothing.
+    """
+    if 2 * cap_loss < 1:
+        return None
+    return Plan.REVEAL if is_forced else Plan.FORFEIT
+
+
 def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei) -> int:
     """Return the maximum number of evaluation retries that a contributor prepays, at one fee each.
 

@@ -1,27 +1,15 @@
 """Sentences on a continuous project's gains, rewards and misses, in the owner's unit. All clients share them."""
 
-from typing import Final, NamedTuple, Protocol
+from typing import Final, NamedTuple
 
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
+from zarathustra.core.rewards import NO_WINS, Ledger, RewardTerms, compute_reward, compute_score_to_beat, compute_unpaid
 from zarathustra.core.statistics.worst_half import ROUND_COUNTS, get_batching
 from zarathustra.formats.measures import ONE, Measure
 
 LINEAR_STEP: Final = ONE // 10  # without a best value, about a tenth of the way from the baseline to the goal
 REWARD_DIGITS: Final = 3
-
-
-class RewardTerms(Protocol):
-    """The terms that turn a gain into a reward, as in `Terms`, `ProjectParams` and `StoredProject`."""
-
-    @property
-    def min_gain(self) -> int: ...
-    @property
-    def reward_rule(self) -> RewardRule: ...
-    @property
-    def reward_rate(self) -> int: ...
-    @property
-    def max_reward(self) -> int: ...
 
 
 class Step(NamedTuple):
@@ -32,22 +20,26 @@ class Step(NamedTuple):
     is_halving: bool
 
 
-def describe_next_step(measure: Measure, score: int, terms: RewardTerms, token: Token = ETH) -> str:
+def describe_next_step(
+    measure: Measure, score: int, terms: RewardTerms, token: Token = ETH, ledger: Ledger = NO_WINS
+) -> str:
     """Say what the next step from a champion's score earns, such as "loss 0.02000 → 0.01000 earns up to 0.1 ETH"."""
-    step = find_next_step(measure, score, terms)
+    step = find_next_step(measure, score, terms, ledger)
     return f"{measure.format_change(score, step.score)} earns up to {token.format(step.reward)}"
 
 
-def write_goal_invitation(measure: Measure, score: int, terms: RewardTerms, token: Token = ETH) -> str:
+def write_goal_invitation(
+    measure: Measure, score: int, terms: RewardTerms, token: Token = ETH, ledger: Ledger = NO_WINS
+) -> str:
     """Return the offer of a project with a goal, for its page and its brief."""
-    return f"Beat the champion: {describe_next_step(measure, score, terms, token)}."
+    return f"Beat the champion: {describe_next_step(measure, score, terms, token, ledger)}."
 
 
-def find_next_step(measure: Measure, score: int, terms: RewardTerms) -> Step:
+def find_next_step(measure: Measure, score: int, terms: RewardTerms, ledger: Ledger = NO_WINS) -> Step:
     """Return the next halving of the distance to the best value, or a fixed step if no best value lies ahead.
 
-    The step is at least the minimum improvement, and ends where the maximum reward is reached. Its reward is rounded up
-    to three digits.
+    The step is large enough to win, and ends where the maximum reward is reached. Its reward is rounded up to three
+    digits.
     """
     if terms.reward_rule is RewardRule.FIXED:
         return Step(score + terms.min_gain, terms.max_reward, is_halving=False)
@@ -56,9 +48,10 @@ def find_next_step(measure: Measure, score: int, terms: RewardTerms) -> Step:
         halfway = (measure.to_value(score) + measure.to_value(measure.best)) / 2
         halving = measure.to_score(halfway) - score
     full_gain = -(-terms.max_reward // max(terms.reward_rate, 1))
-    gain = max(terms.min_gain, min(LINEAR_STEP if halving is None else halving, full_gain))
-    reward = min(_round_up(terms.reward_rate * gain), terms.max_reward)
-    return Step(score + gain, reward, is_halving=gain == halving)
+    winning_gain = compute_score_to_beat(terms, ledger, score) - score
+    gain = max(winning_gain, min(LINEAR_STEP if halving is None else halving, full_gain))
+    reward = compute_reward(terms, gain, unpaid=compute_unpaid(terms, ledger, score + gain))
+    return Step(score + gain, min(_round_up(reward), terms.max_reward), is_halving=gain == halving)
 
 
 def compute_progress(measure: Measure, baseline: int, champion: int) -> int:
@@ -96,9 +89,19 @@ def format_proven_gain(measure: Measure, bound: int, champion: int) -> str:
     return "none" if measure.goal is not None and bound <= 0 else measure.format_gain(bound, champion)
 
 
-def explain_miss(measure: Measure | None, *, champion: int, challenger: int, bound: int) -> str:
-    """Say why a model of a continuous project got NOT_IMPROVED. `bound` is the verdict's `gain_lower_bound`."""
+def explain_miss(
+    measure: Measure | None, *, champion: int, challenger: int, bound: int, min_gain: int | None = None
+) -> str:
+    """Say why a model of a continuous project got NOT_IMPROVED. `bound` is the verdict's `gain_lower_bound`.
+
+    Only the cap makes a model miss although its bound reaches `min_gain`, so other projects need not pass that.
+    """
     change = f" ({measure.format_change(champion, challenger)})" if measure and measure.kind else ""
+    if min_gain is not None and bound >= min_gain:
+        return (
+            f"The model beat the champion{change}, but the project has already paid for that much progress. Its "
+            "rewards are capped by the progress since the baseline, so only a better score can win."
+        )
     if challenger <= champion:
         return f"The model is no better than the champion{change}."
     if bound > 0:

@@ -12,7 +12,12 @@ from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, jackknife_lower_bound, mean_score
 from zarathustra.core.reasons import Reason
-from zarathustra.core.statistics.worst_half import ROUND_COUNTS, compute_certified_bound, pool_scores
+from zarathustra.core.statistics.worst_half import (
+    ROUND_COUNTS,
+    compute_certified_bound,
+    compute_standard_error,
+    pool_scores,
+)
 from zarathustra.core.types import MAX_SCORE_MICRO, Attempt, Evaluation, Micro, OperatorId, TaskId, validate_length
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object, validate_keys
@@ -182,6 +187,19 @@ def find_confidence_bound(report: bytes) -> Micro | None:
     document = _parse(report)
     bound = document.get(CONFIDENCE_BOUND)
     return Micro(bound) if document["bound"] == PLAIN and type(bound) is int else None
+
+
+def find_standard_error(report: bytes) -> Micro | None:
+    """Return the standard error of the challenger's score in a project with a goal, or None for any other report.
+
+    Raises Invalid if the file is no report.
+    """
+    document = _parse(report)
+    if document["bound"] != WORST_HALF:
+        return None
+    rounds = _parse_rounds(document["challengerRounds"])
+    _require(max(map(abs, rounds)) <= MAX_SCORE_MICRO, "report's rounds are out of range")
+    return compute_standard_error(rounds, len(rounds))
 
 
 def has_known_bound(report: bytes) -> bool:

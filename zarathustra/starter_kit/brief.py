@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final
 
@@ -14,6 +14,7 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats import entry_traits
 from zarathustra.formats.gain_texts import describe_deciding_batches, describe_pay
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
+from zarathustra.formats.metadata import DatasetInfo
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
     CLASS_RULES,
@@ -137,6 +138,27 @@ and writes `{model}` next to itself. To write your own, use these calls in the f
 If the owner published them, `model.py` has that class, and `sample.safetensors` has some training data.
 If there is an `adapter_config.json`, you can also fine-tune with peft, and submit the folder of `save_pretrained`.
 **Importing `model.py` or `evaluator.py` runs the owner's code outside the sandbox.** Read them first."""
+
+MODULE_COMPETITION_FOLDER: Final = """\
+The model is the host's torch module, and you submit a plain state dict for it. The script fine-tunes the baseline,
+keeps the weights that score best on the validation rows, and writes `{model}` next to itself. To write your
+own, use these calls in the folder:
+
+| call | result |
+| --- | --- |
+| `zarathustra.ModuleRows(".")` | the training and validation rows as tensors, and the metric |
+| `zarathustra.load_module(".")` | the baseline as an equivalent trainable module, without any of the host's code |
+| `zarathustra.load_champion(module, ".")` | loads the baseline into an instance of the host's class |
+
+`model.py` shows that class, and how the host calls it. **Importing it runs the host's code**, so read it first.
+If there is an `adapter_config.json`, you can also fine-tune with peft, and submit the folder of `save_pretrained`.
+You may train on any other data too."""
+
+OWN_LOSS: Final = """
+
+The score is the mean of the host's own loss, which is in `model.py`. The result of `load_module` therefore takes the
+targets too, and returns that loss for each row. There is no live leaderboard, because you would need its labels."""
+MAX_SHOWN_CLASSES: Final = 20
 
 ADMISSION: Final = """\
 This network is private, so send the address to its administrator, who runs
@@ -289,6 +311,8 @@ class Brief:
     deadline_margin: int = 0  # the seconds before the deadline in which relayers take no entries
     rounds: int = 0
     is_fixed_reward: bool = False
+    dataset: DatasetInfo = field(default_factory=DatasetInfo)
+    cap: str = field(default="", kw_only=True)  # the sentence on the cap of all rewards, if the project has one
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -361,10 +385,10 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         "metric": _describe_metric(measure) if measure else "see the evaluator",
         "test data": test_data or "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
+        **_describe_dataset(brief.dataset),
     }
     if brief.is_class:
         return {**facts, **_describe_best_model(brief), "deadline": _write_deadline(brief)}
-    licence = re.sub("[`|]", "", brief.licence).strip()  # the owner's text must not end its code span or its cell
     if not brief.is_competition:
         gain = f"{brief.min_gain}, as a lower confidence bound"
         if measure and measure.goal is not None:
@@ -377,7 +401,27 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         when = "lent by the relayer" if brief.is_free else "only if you claim a gain"
         terms = {"bond": f"{brief.bond}, {when}", "deadline": _write_deadline(brief)}
         facts |= {**_describe_best_model(brief), **terms}
-    return {**facts, f"licence of the winning {brief.entry.licensed}": f"`{licence}`" if licence else "not stated"}
+    return {**facts, f"licence of the winning {brief.entry.licensed}": _quote(brief.licence) or "not stated"}
+
+
+def _describe_dataset(dataset: DatasetInfo) -> dict[str, str]:
+    classes = ", ".join(map(_quote, dataset.classes[:MAX_SHOWN_CLASSES]))
+    if len(dataset.classes) > MAX_SHOWN_CLASSES:
+        classes += f", …; `metadata.json` has all {len(dataset.classes):,}"
+    facts = {
+        "target": ", ".join(map(_quote, dataset.targets)),
+        "classes, from number 0": classes,
+        "tokenizer": _quote(dataset.tokenizer),
+    }
+    if dataset.validation_rows:
+        facts["validation rows"] = f"the last {dataset.validation_rows:,} of `data.safetensors`"
+    return {label: text for label, text in facts.items() if text}
+
+
+def _quote(text: str) -> str:
+    """Return an owner's text as a code span, which it cannot end, nor its table cell. Empty text stays empty."""
+    plain = re.sub("[`|]", "", text).strip()
+    return f"`{plain}`" if plain else ""
 
 
 def _describe_metric(measure: Measure) -> str:
@@ -425,7 +469,11 @@ def _write_submission(brief: Brief) -> dict[str, str]:
     account = ACCOUNT.format(source=brief.network_source, funds=funds.format(bond=brief.bond))
     rules = RULES
     if brief.measure and brief.measure.goal is not None:
-        pay = "Every win earns the same." if brief.is_fixed_reward else describe_pay(brief.measure)
+        pay = (
+            "Every win earns the same."
+            if brief.is_fixed_reward
+            else f"{describe_pay(brief.measure)} {brief.cap}".strip()
+        )
         rules += GOAL_RULES.format(batches=describe_deciding_batches(brief.rounds), pay=pay)
     return {"rules": rules, "account": account, "steps": steps}
 
@@ -433,6 +481,8 @@ def _write_submission(brief: Brief) -> dict[str, str]:
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
     folder = OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER
+    if brief.has_own_module:
+        folder = MODULE_COMPETITION_FOLDER + (OWN_LOSS if brief.measure and brief.measure.is_own_loss else "")
     rules, account, entering = _choose_templates(brief)
     steps = (COMPETITION_STEPS + entering).format(
         join=" --join YOUR_CODE" if brief.slots and not brief.is_class else "",

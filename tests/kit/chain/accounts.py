@@ -28,12 +28,17 @@ def open_account(
 
 
 async def publish(
-    market: TestMarket, terms: Terms = TERMS, *, drop_box: str = "", artefacts: Artefacts | None = None
+    market: TestMarket,
+    terms: Terms = TERMS,
+    *,
+    drop_box: str = "",
+    artefacts: Artefacts | None = None,
+    verdict: Verdict | None = None,
 ) -> ProjectId:
     """Publish a project, by default the example, and certify its baseline as valid."""
     owner = open_account(market, ACCOUNTS[OWNER])
     network = replace(owner.reader.network, formats=OPT_IN_FORMATS)
     owner = replace(owner, reader=replace(owner.reader, network=network))
     project_id = await publish_project(owner, artefacts or load_artefacts(drop_box=drop_box), terms)
-    await market.certify(Verdict())
+    await market.certify(verdict or Verdict())
     return project_id

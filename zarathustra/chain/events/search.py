@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterable, Sequence
-from itertools import takewhile
+from itertools import dropwhile, takewhile
 from typing import Final, NamedTuple, TypeVar
 
 from zarathustra.chain import abi
@@ -22,6 +22,7 @@ from zarathustra.core.events import (
     MetadataChanged,
     ModelRegistered,
     RewardPaid,
+    RewardReturned,
     RewardWithheld,
     SubmissionCommitted,
     SubmissionReopened,
@@ -128,6 +129,22 @@ class EventSearch:
         logs = await self._scan(market, ("RewardWithheld", "RewardPaid"), block, topics, last=block)
         facts = map(self._decode, logs)
         return next((fact.amount for fact in facts if isinstance(fact, RewardWithheld | RewardPaid)), Wei(0))
+
+    async def sum_rewards_since(
+        self, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber, *, are_withheld: bool
+    ) -> int:
+        """Return the rewards that a project has granted from a submission's verdict on, less those it has taken back.
+
+        A project with a dispute period grants a reward by withholding it, and any other by paying it.
+        """
+        market, topics = self._deployment.get_market(project_id), (_to_topic(project_id),)
+        names = ("SubmissionSettled", "RewardReturned", "RewardWithheld" if are_withheld else "RewardPaid")
+        facts = map(self._decode, await self._scan(market, names, settled_at, topics))
+        later = list(dropwhile(lambda fact: not (isinstance(fact, SubmissionSettled) and fact.index == index), facts))
+        if not later:
+            raise Retry(Reason.RPC_ERROR, "the node lacks the event of the verdict", submission=index)
+        granted = sum(fact.amount for fact in later if isinstance(fact, RewardWithheld | RewardPaid))
+        return granted - sum(fact.amount for fact in later if isinstance(fact, RewardReturned))
 
     async def is_reward_returned(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> bool:
         """Return whether a dispute has taken back a reward that was withheld in block `first`."""

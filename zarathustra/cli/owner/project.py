@@ -31,6 +31,7 @@ from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
+from zarathustra.core.rewards import Ledger
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata import FORUM_LINK
 from zarathustra.sdk.network.client import Reader
@@ -90,6 +91,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
     from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.competitions.score_values import add_values
+    from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings, fetch_owner_warnings
     from zarathustra.sdk.projects.champions import review_champions
     from zarathustra.sdk.projects.engines import fetch_engine_warning
     from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure  # loads numpy
@@ -103,6 +105,8 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
             warnings.append("The project's files are unavailable, so its metric is unknown, and scores have no unit.")
         if listing.competition and listing.competition.phase is Phase.REGISTRATION:
             warnings += await fetch_weak_rules(reader, project)
+        if not listing.competition and measure is not UNKNOWN_MEASURE:
+            warnings += await fetch_owner_warnings(reader, project) + await fetch_contributor_warnings(reader, project)
         return listing, measure, claims, await describe_luck(reader, project, measure), warnings
 
     found, measure, claims, luck, warnings = read(network, fetch_project_details)
@@ -192,6 +196,7 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
 @network_option
 def watch(network: Network, project_id: int, until_open: bool, timeout: float | None, as_json: bool) -> None:
     """Print each change to a project until it is closed or its competition is over."""
+    from zarathustra.sdk.projects.cap_warnings import fetch_owner_warnings
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
@@ -220,6 +225,9 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
         )
 
     found, competition, availability = read(network, follow_project)
+    if availability is not None:
+        for warning in read(network, partial(fetch_owner_warnings, project_id=ProjectId(project_id))):
+            click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if competition.phase is Phase.WON and (
         luck := read(network, partial(_fetch_luck, project_id=ProjectId(project_id)))
     ):
@@ -316,12 +324,19 @@ def _describe_public_data(measure: "Measure") -> str:
 
 
 def _describe_goal(found: Listing, measure: "Measure", *, can_pay: bool) -> dict[str, str]:
+    from zarathustra.formats.cap_texts import describe_cap
     from zarathustra.formats.gain_texts import describe_next_step  # loads numpy
 
     if measure.goal is None:
         return {}
-    step = describe_next_step(measure, found.project.champion_score, found.project.params, found.token)
-    return {**({"next step": step} if can_pay else {}), "goal": measure.format_goal()}
+    project = found.project
+    step = describe_next_step(measure, project.champion_score, project.params, found.token, Ledger.of(project))
+    rows = {
+        "next step": step if can_pay else "",
+        "cap": describe_cap(project.params, found.token),
+        "goal": measure.format_goal(),
+    }
+    return {label: text for label, text in rows.items() if text}
 
 
 def _format_champion(project: Project, measure: "Measure") -> str:

@@ -5,6 +5,8 @@ from enum import IntEnum
 from typing import Final, NamedTuple
 
 from zarathustra.core.competition.phases import Ending, Phase
+from zarathustra.core.project import RewardRule
+from zarathustra.core.rewards import RewardSchedule, compute_reward
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Micro, SubmissionIndex, Wei
 
 CHECKED_VERSION: Final = 2  # of a competition that was opened with `openWithGuarantee`
@@ -217,9 +219,9 @@ NO_ADMISSION: Final = Admission(ZERO_ADDRESS, b"", b"")  # enough for an account
 def compute_payout(gain: int, *, prize: int, rate: int, guaranteed: int = 0) -> Wei:
     """Return what a winner earns for a gain in millionths: `guaranteed` plus `rate` per millionth, up to `prize`.
 
-    A model that does not beat the baseline earns nothing. This mirrors the LINEAR rule in `Rewards.sol`.
+    A model that does not beat the baseline earns nothing.
     """
-    return Wei(min(prize, guaranteed + rate * gain) if gain > 0 else 0)
+    return compute_reward(RewardSchedule(RewardRule.LINEAR, rate, prize), gain, guaranteed=guaranteed)
 
 
 def is_claim_running_out(*, missed: int, prepaid: int) -> bool:

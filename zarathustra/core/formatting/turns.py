@@ -52,5 +52,13 @@ def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
     return f"your model cannot beat it; {how} for the fee of {fee}. The model stays private."
 
 
+def describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
+    """Return the message for a model that beats the new champion, but loses much of its reward to the cap."""
+    loss = f"the cap would now take about {cap_loss:.0%} of your reward"
+    if plan is Plan.REVEAL:
+        return f"{loss}; your model is revealed, because you forced the submission"
+    return f"{loss}; forfeiting for the fee of {fee}. The model stays private, and you can submit it again."
+
+
 def _format_minute(seconds: int) -> str:
     return format_date(seconds - seconds % 60)

@@ -53,6 +53,16 @@ def pool_scores(rounds: Sequence[Micro]) -> Micro:
     return _to_score(sum(map(_to_loss, rounds)), len(rounds))
 
 
+def compute_standard_error(sample: Sequence[Micro], rounds: int) -> Micro:
+    """Estimate the standard error of a model's score in a test of `rounds` rounds, from a sample of its rounds."""
+    with localcontext(ARITHMETIC):
+        losses = [Decimal(_to_loss(score)) / LOSS_UNIT for score in sample]
+        mean = sum(losses, Decimal(0)) / len(losses)
+        variance = sum(((loss - mean) ** 2 for loss in losses), Decimal(0)) / (len(losses) - 1)
+        asinh_slope = 1 / (1 + mean * mean).sqrt()
+        return Micro(round((variance / rounds).sqrt() * asinh_slope * MICRO))
+
+
 def compute_certified_bound(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
     """Return the `gainLowerBound` for two models' rounds. A bound of 0 or less means only that no gain is proven.
 

@@ -49,6 +49,7 @@ from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.projects.cap_warnings import fetch_owner_warnings
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.champions import select_champion
 from zarathustra.sdk.projects.definition import Artefacts
@@ -61,7 +62,7 @@ from zarathustra.sdk.submissions.converting import convert_and_check, convert_mo
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter
 from zarathustra.sdk.submissions.progress import log_reward
-from zarathustra.sdk.submissions.retrying import log_notice
+from zarathustra.sdk.submissions.retrying import build_warning, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
 
@@ -113,6 +114,8 @@ class ProjectHandle:
         )
         if project.status is not ProjectStatus.OPEN:
             raise Invalid(Reason.WRONG_PHASE, f"project {self.project_id} is {project.status.name.lower()}, not open")
+        for warning in self.network.read(lambda reader: fetch_owner_warnings(reader, self.project_id)):
+            log_notice(build_warning(warning))
 
     def pull(self, *, champion: int | None = None) -> Mapping[str, bytes]:
         """Download the architecture, evaluator, training data, metadata and champion, and return them by file name.
@@ -214,7 +217,7 @@ class ProjectHandle:
             model: The model to enter.
             fitted_on: The table that you passed to `fit`, as a DataFrame, an array or a path. If you edited its
                 columns, the error names them, because the model would be scored on unedited ones.
-            wait: Also wait for the final outcome.
+            wait: Also wait for a free slot if the queue is full, and for the final outcome.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
                 better than a constant or was misread, if `fitted_on` was edited, or if a new champion may cost the
@@ -252,7 +255,9 @@ class ProjectHandle:
                 position = await add_units(client.reader, await entrant.resume(until_final=wait))
                 return replace(position, placement=entry.placement, counts=entry.counts)
             options.require_defaults(self.project_id)
-            entered = await enter(client, tickets, self.project_id, content, force=force)
+            entered = await enter(
+                client, tickets, self.project_id, content, force=force, queue_seconds=inf if wait else 0
+            )
             if wait:
                 await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
                 await log_reward(client.reader, self.project_id, entered.index)

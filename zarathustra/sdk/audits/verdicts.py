@@ -11,6 +11,8 @@ A claim in a competition must reach its claimed gain to be IMPROVED, and has two
     claim      the model was registered before the deadline, and scored on the committed test set
     reward     the market paid the reward that the project's terms give for the gain
 
+In a project with a cap, the outcome and the reward are checked against the rewards before the verdict.
+
 The operators' check of a released test set has one more:
 
     test set   the owner's baseline was scored on the committed test set
@@ -30,9 +32,11 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import Scores, scores_agree
 from zarathustra.core.quorum import is_approved
 from zarathustra.core.reasons import Reason
+from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid, is_paid_for
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId, Seed, SubmissionIndex, Wei
 from zarathustra.core.vote import Vote
@@ -48,7 +52,6 @@ from zarathustra.sdk.audits.python_scores import build_earlier_request, explain_
 from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_referenced_file
-from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.submissions.progress import fetch_events
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.wire.evaluator import EvaluateRequest
@@ -71,6 +74,15 @@ class ClaimEvidence:
 
 
 @dataclass(frozen=True)
+class CapEvidence:
+    """A capped project, what its cap left for the challenger's score, and the reward that the contract granted."""
+
+    project: StoredProject
+    unpaid: Wei | None
+    reward: Wei
+
+
+@dataclass(frozen=True)
 class Evidence:
     """The data needed to verify the operators' result for a submission. `ours` holds locally recomputed scores."""
 
@@ -88,6 +100,7 @@ class Evidence:
     claimed: ClaimEvidence | None = None
     checked: Competition | None = None  # set if the submission is the check of this competition's test set
     python_evaluator: bytes = b""  # the owner's code, if the project is scored by it
+    cap: CapEvidence | None = None
 
     @property
     def seed(self) -> Seed:
@@ -100,6 +113,8 @@ def check_evidence(evidence: Evidence) -> Mapping[str, str]:
     problems = {name: _run_check(check, evidence) for name, check in CHECKS.items()}
     if evidence.claimed is not None:
         problems |= {name: _run_check(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
+    if evidence.cap is not None:
+        problems["reward"] = _run_check(_check_capped_reward, evidence, evidence.cap)
     if evidence.checked is not None:
         problems["test set"] = _run_check(_check_test_set, evidence, evidence.checked)
     return problems
@@ -147,6 +162,7 @@ async def collect_evidence(
         claimed=await _fetch_claim_evidence(reader, project, competition, task, last.block_number),
         checked=competition if competition.is_check(index) else None,
         python_evaluator=request.evaluator if is_python(request.evaluator) else b"",
+        cap=await fetch_cap_evidence(reader, project_id, index, posted.evaluation.challenger_score, last.block_number),
     )
 
 
@@ -161,6 +177,24 @@ async def recompute_scores(evaluate: Evaluate, request: EvaluateRequest, theirs:
         return ours
     scores = compute_scores(earlier)
     return scores if scores_agree(scores, theirs, tolerance) else ours
+
+
+async def fetch_cap_evidence(
+    reader: Reader, project_id: ProjectId, index: SubmissionIndex, score: Micro, settled_at: BlockNumber | None
+) -> CapEvidence | None:
+    """Reconstruct the cap at a verdict, or return None if the project has no cap.
+
+    This counts backwards from today's total, because many nodes keep neither old state nor old logs.
+    """
+    project = await reader.market.fetch_stored_project(project_id)
+    if project.reward_rule is not RewardRule.CAPPED or settled_at is None:
+        return None
+    search = EventSearch(reader.rpc, reader.deployment)
+    since = await search.sum_rewards_since(project_id, index, settled_at, are_withheld=project.dispute_blocks > 0)
+    if (await reader.market.fetch_stored_project(project_id)).rewards_paid != project.rewards_paid:
+        raise Retry(Reason.STALE_HEAD, "the project granted a reward while its events were read")
+    unpaid = compute_unpaid(project, Ledger(project.baseline_score, project.rewards_paid - since), score)
+    return CapEvidence(project, unpaid, await search.find_reward(project_id, index, settled_at))
 
 
 async def _fetch_claim_evidence(
@@ -245,7 +279,8 @@ def _check_scores(evidence: Evidence) -> None:
 def _check_outcome(evidence: Evidence) -> None:
     scores = Scores.of(evidence.posted.evaluation)
     required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
-    expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance)
+    is_capped = evidence.cap is not None and is_paid_for(evidence.cap.project, evidence.cap.unpaid)
+    expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance, is_capped=is_capped)
     if evidence.checked is not None and scores.code is Code.VALID:
         expected = Outcome.NOT_IMPROVED  # the baseline against itself cannot win, whatever the minimum gain
     if evidence.outcome is not expected:
@@ -272,9 +307,18 @@ def _check_test_set(evidence: Evidence, competition: Competition) -> None:
 
 def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:
     gain, guaranteed = evidence.posted.evaluation.gain_lower_bound, claimed.competition.details.guaranteed
-    expected = compute_reward(claimed.project, gain, guaranteed) if evidence.outcome is Outcome.IMPROVED else 0
-    if claimed.reward != expected:
-        raise _wrong_verdict_error("the market granted another reward", expected=expected, found=claimed.reward)
+    _require_reward(evidence, claimed.reward, compute_reward(claimed.project, gain, guaranteed=guaranteed))
+
+
+def _check_capped_reward(evidence: Evidence, cap: CapEvidence) -> None:
+    gain = evidence.posted.evaluation.gain_lower_bound
+    _require_reward(evidence, cap.reward, compute_reward(cap.project, gain, unpaid=cap.unpaid))
+
+
+def _require_reward(evidence: Evidence, granted: Wei, for_a_win: Wei) -> None:
+    expected = for_a_win if evidence.outcome is Outcome.IMPROVED else 0
+    if granted != expected:
+        raise _wrong_verdict_error("the market granted another reward", expected=expected, found=granted)
 
 
 CHECKS: Mapping[str, Callable[[Evidence], None]] = {
@@ -287,7 +331,7 @@ CHECKS: Mapping[str, Callable[[Evidence], None]] = {
 CLAIM_CHECKS: Mapping[str, Callable[[Evidence, ClaimEvidence], None]] = {"claim": _check_claim, "reward": _check_reward}
 
 
-def _run_check(check: Callable[..., None], *evidence: Evidence | ClaimEvidence | Competition) -> str:
+def _run_check(check: Callable[..., None], *evidence: Evidence | ClaimEvidence | CapEvidence | Competition) -> str:
     try:
         check(*evidence)
     except Invalid as error:

@@ -29,7 +29,7 @@ MARGIN_DROPPED: Final = (
 
 def get_newest_release(network: Network) -> Release:
     """Return the release of the contracts on which new projects are created."""
-    return network.deployment.get_release(ProjectId(network.deployment.newest_market * PROJECTS_OF_MARKET))
+    return network.deployment.get_newest_release()
 
 
 def fit_margin(terms: Terms, network: Network) -> Terms:

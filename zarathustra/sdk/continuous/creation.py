@@ -102,7 +102,7 @@ async def create_project(
         PYTHON_EVALUATOR: prepared.source,
         metadata.MODEL_SOURCE: source,
         metadata.SAMPLE: encode_sample(prepared.sample) if prepared.sample else b"",
-        METADATA: about,
+        METADATA: about if spec.measure.goal is None else metadata.set_baseline_score(about, baseline),
         **inherited.files,
         TERMS: write_terms(offer, spec.measure, scores, rounds=plan.effort.rounds, work=work),
     }

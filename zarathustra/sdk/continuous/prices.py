@@ -3,9 +3,12 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from decimal import ROUND_UP, Context, Decimal
+from functools import partial
 from math import asinh, ceil
 from typing import Final
 
+from zarathustra.core.project import RewardRule
+from zarathustra.core.rewards import RewardSchedule, compute_reward
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.measures import ONE
 from zarathustra.sdk.evaluation.lucky_wins import estimate_luck
@@ -44,7 +47,7 @@ def derive_prices(reward: Wei, cost: Wei, full_gain: int, baseline: Sequence[Mic
     `cost` is the fee that covers the operators' work, and `baseline` has the scores of some of the baseline's rounds.
     """
     rate = compute_rate(reward, full_gain)
-    luck = estimate_luck(baseline, rounds, lambda gain: min(reward, rate * gain))
+    luck = estimate_luck(baseline, rounds, partial(compute_reward, RewardSchedule(RewardRule.LINEAR, rate, reward)))
     deterrent = int(Context(prec=2, rounding=ROUND_UP).create_decimal(LUCK_MARGIN * max(luck)))
     fee = Wei(max(cost, reward // MAX_FEES_IN_REWARD, min(deterrent, reward // MIN_FEES_IN_REWARD)))
     min_gain = max(ceil(MIN_GAIN * full_gain), ceil(fee / rate), MIN_GAIN_TOLERANCES * MIN_TOLERANCE)

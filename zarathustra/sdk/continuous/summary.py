@@ -4,7 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.statistics.worst_half import compute_standard_error
 from zarathustra.core.types import Micro
+from zarathustra.formats.cap_texts import check_test_noise, describe_cap
 from zarathustra.formats.gain_texts import describe_next_step
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.spec import ProjectSpec
@@ -53,6 +55,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
         notes = {
             "reward": f"{reward} for the whole way to the goal; {first_step}",
             "beyond it": f"gains past the goal are paid too: up to {reward} for a win, and {show(terms.pool)} in all",
+            "cap": describe_cap(terms, terms.currency),
             "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
         }
     return {
@@ -74,8 +77,11 @@ def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], te
             f"Your module's {measure.name} is known only to within {error:.2g}, so the reward for a gain may be "
             f"off by {share:.0%}. Use more samples in each call of evaluate."
         )
+    if measure.goal is None:
+        return warnings
+    warnings += check_test_noise(terms, compute_standard_error(scores, terms.rounds))
     try:
-        return warnings if measure.goal is None else warnings + check_luck(scores, terms)
+        return warnings + check_luck(scores, terms)
     except Invalid as refusal:
         return [*warnings, f"`check` may refuse this project, because {refusal.message}."]
 

@@ -28,12 +28,17 @@ from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
 
 REVEAL_SECONDS: Final = 2_400
 
+LINEAR_RULE: Final = 'reward_rule = "linear"'
+CAPPED_RULE: Final = """\
+reward_rule = "capped"  # all rewards together are limited by the champion's progress since the baseline
+allow_uncapped = true  # a market older than 0.9.0 lacks the cap; with false, you cannot publish there"""
+
 TERMS: Final = """\
 # The project's rewards and rules. See docs/reference/continuous.md.
 {token}
 # A new champion earns reward_rate for each 0.000001 of its proven gain in the on-chain score.
 # The whole way from the baseline's {baseline} to {best} earns max_reward, in one step or in many.
-reward_rule = "linear"
+{rule}
 reward_rate = "{rate}"
 max_reward = "{reward}"
 pool = "{pool}"  # submissions stop once this is below max_reward; you get back what is not won
@@ -97,6 +102,7 @@ def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, roun
         token="" if token == ETH else f'\ntoken = "0x{token.address.hex()}"  # {token.symbol}\n',
         baseline=measure.format_score(baseline),
         best=measure.format_score(end),
+        rule=LINEAR_RULE if measure.goal is None else CAPPED_RULE,
         rate=show(prices.rate),
         reward=show(reward),
         pool=show(2 * reward),

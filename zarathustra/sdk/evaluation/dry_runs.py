@@ -16,8 +16,11 @@ from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
+from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid, is_paid_for
+from zarathustra.core.statistics.worst_half import compute_standard_error
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
+from zarathustra.formats.cap_texts import check_test_noise
 from zarathustra.formats.gain_texts import describe_next_step, explain_miss
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.model_file import Usage, measure_usage
@@ -34,12 +37,12 @@ from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.sdk.evaluation.unsandboxed import NEEDS_TRUST, NOT_SANDBOXED, has_sandbox, score_unsandboxed
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, simulate_verdicts
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_artefacts
-from zarathustra.sdk.projects.quotes import compute_reward, fetch_best_offer
+from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_test_set
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
@@ -52,6 +55,7 @@ FAILURES: Final = {
 
 MAX_DRAWINGS: Final = 8
 DRAWING_SECONDS: Final = 15.0  # after which no further seed is tried
+NOTABLE_CAP_LOSS: Final = 0.02
 
 Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
 Pairs = Sequence[tuple[ModelRun, ModelRun]]  # of champion and challenger, on equal data
@@ -86,8 +90,9 @@ class Trial:
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
-        warnings: Sentences on clipped losses, on a missing sandbox, and on why the project cannot pay now.
+        warnings: Sentences on clipped losses, the cap, a noisy test, a missing sandbox, or a lack of funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
+        cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
     """
 
     outcome: Outcome
@@ -109,6 +114,7 @@ class Trial:
     best_reward: Wei | None = None
     warnings: tuple[str, ...] = ()
     next_step: str = ""
+    cap_loss: float = 0.0
 
     def __repr__(self) -> str:
         warning = {"warning": " ".join(self.warnings)} if self.warnings else {}
@@ -140,6 +146,7 @@ class Trial:
             champion=self.champion_score,
             challenger=self.challenger_score,
             bound=self.gain_lower_bound,
+            min_gain=self.min_gain,
         )
 
     @property
@@ -170,7 +177,9 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
             trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
         if trial.best_reward and has_goal(artefacts.evaluator):
             token = await reader.tokens.fetch(trial.token)
-            step = describe_next_step(artefacts.spec.measure, trial.champion_score, project.params, token)
+            step = describe_next_step(
+                artefacts.spec.measure, trial.champion_score, project.params, token, Ledger.of(project)
+            )
             trial = replace(trial, next_step=step)
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
         return trial
@@ -203,12 +212,27 @@ async def _try_against_champion(
     trial = build_trial(
         compute_scores(result), result.reason, project, pairs, level=level, is_worst_half=has_goal(request.evaluator)
     )
+    warnings = (*warnings, *check_cap_loss(trial))
+    if pairs and has_goal(request.evaluator):
+        sample = [round_score for _, challenger in pairs for round_score in challenger.scores]
+        warnings = (*warnings, *check_test_noise(project.params, compute_standard_error(sample, trial.rounds)))
     return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)
+
+
+def check_cap_loss(trial: Trial) -> list[str]:
+    """Return a warning if the project's cap reduces the model's expected reward."""
+    if trial.cap_loss < NOTABLE_CAP_LOSS:
+        return []
+    return [
+        f"The cap takes about {trial.cap_loss:.0%} of this model's reward, because the project has already paid for "
+        "that progress since its baseline."
+    ]
 
 
 def _add_rewards(trial: Trial, project: Project, offer: Offer) -> Trial:
     can_pay = not replace(offer, best_reward=None).obstacle
-    reward = compute_reward(project.params, trial.gain_lower_bound) if can_pay else Wei(0)
+    unpaid = compute_unpaid(project.params, Ledger.of(project), trial.challenger_score)
+    reward = compute_reward(project.params, trial.gain_lower_bound, unpaid=unpaid) if can_pay else Wei(0)
     best = max(reward, offer.reward)  # on this seed, the champion may have scored worse than on chain
     warnings = trial.warnings if best else (*trial.warnings, f"Nothing can be won now: {offer.obstacle}.")
     return replace(trial, reward=reward, best_reward=best, token=project.params.token, warnings=warnings)
@@ -248,7 +272,9 @@ def build_competition_trial(
     if not is_released:
         outcome = FAILURES.get(scores.code, Outcome.NONE)
         return replace(trial, outcome=outcome, promotion_chance=None, scored_on=ScoredOn.TRAINING_ROWS)
-    reward = compute_reward(project.params, scores.gain_lower_bound, guaranteed) if trial.is_promoted else Wei(0)
+    reward = (
+        compute_reward(project.params, scores.gain_lower_bound, guaranteed=guaranteed) if trial.is_promoted else Wei(0)
+    )
     return replace(trial, promotion_chance=float(trial.is_promoted), scored_on=ScoredOn.TEST_SET, reward=reward)
 
 
@@ -332,8 +358,10 @@ def build_trial(
     """Build a dry run's result: the outcome that the scores would get, and the estimated chance of promotion."""
     params = project.params
     rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level, is_worst_half)
+    is_capped = is_paid_for(params, compute_unpaid(params, Ledger.of(project), scores.challenger_score))
+    chance, cap_loss = _forecast(pairs, rule, project) if pairs else (0.0, 0.0)
     return Trial(
-        outcome=judge(scores, min_gain=params.min_gain, worse_tolerance=params.worse_tolerance),
+        outcome=judge(scores, min_gain=params.min_gain, worse_tolerance=params.worse_tolerance, is_capped=is_capped),
         reason=reason,
         champion_score=scores.champion_score,
         challenger_score=scores.challenger_score,
@@ -341,22 +369,32 @@ def build_trial(
         gain_upper_bound=compute_upper_bound(scores),
         min_gain=params.min_gain,
         rounds=params.rounds,
-        promotion_chance=_estimate_chance(pairs, rule) if pairs else 0.0,
+        promotion_chance=chance,
         drawings=len(pairs),
+        cap_loss=cap_loss,
     )
 
 
-def _estimate_chance(pairs: Pairs, rule: Rule) -> float:
+def _forecast(pairs: Pairs, rule: Rule, project: Project) -> tuple[float, float]:
+    """Estimate the chance of a win over all seeds, and the share of the expected reward that the cap takes."""
+    terms, ledger = project.params, Ledger.of(project)
     champions, challengers = zip(*pairs, strict=True)
-    return estimate_promotion_probability(Pool.of(champions), Pool.of(challengers), rule)
+    verdicts = list(simulate_verdicts(Pool.of(champions), Pool.of(challengers), rule))
+    rewards = [compute_reward(terms, gain, unpaid=compute_unpaid(terms, ledger, score)) for score, gain in verdicts]
+    uncapped = sum(compute_reward(terms, verdict.gain) for verdict in verdicts)
+    chance = sum(reward > 0 for reward in rewards) / len(rewards)
+    return chance, 1 - sum(rewards) / uncapped if uncapped else 0.0
 
 
-def judge(scores: Scores, *, min_gain: Micro, worse_tolerance: Micro) -> Outcome:
-    """Return the outcome for these scores. This mirrors `contracts/src/libraries/projects/Outcomes.sol`."""
+def judge(scores: Scores, *, min_gain: Micro, worse_tolerance: Micro, is_capped: bool = False) -> Outcome:
+    """Return the outcome for these scores. This mirrors `contracts/src/libraries/projects/Outcomes.sol`.
+
+    `is_capped` means that the project has already paid for the challenger's score.
+    """
     if scores.code in FAILURES:
         return FAILURES[scores.code]
     if scores.gain_lower_bound >= min_gain:
-        return Outcome.IMPROVED
+        return Outcome.NOT_IMPROVED if is_capped else Outcome.IMPROVED
     return Outcome.WORSE if compute_upper_bound(scores) < -worse_tolerance else Outcome.NOT_IMPROVED
 
 

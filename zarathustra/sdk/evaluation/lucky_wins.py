@@ -1,13 +1,14 @@
 """Estimates what a model that is no better than the champion earns by luck, in a project with a goal."""
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Final, NamedTuple
 
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
+from zarathustra.core.rewards import compute_reward
 from zarathustra.core.statistics.worst_half import compute_proven_gain, get_batching, pool_scores
 from zarathustra.core.types import Micro
 from zarathustra.formats.measures import MAX_EXPONENT, ONE
@@ -34,14 +35,7 @@ class Luck(NamedTuple):
 
 def check_luck(baseline: Sequence[Micro], terms: Terms) -> list[str]:
     """Raise Invalid(BAD_TERMS) if resubmitting models like the baseline pays. Warn if it takes a steady model."""
-
-    def pay(gain: int) -> int:
-        if gain < terms.min_gain:
-            return 0
-        is_fixed = terms.reward_rule is RewardRule.FIXED
-        return terms.max_reward if is_fixed else min(terms.max_reward, terms.reward_rate * gain)
-
-    luck = estimate_luck(baseline, terms.rounds, pay)
+    luck = estimate_luck(baseline, terms.rounds, partial(compute_reward, terms))
     if luck.similar > terms.fee:
         raise Invalid(
             Reason.BAD_TERMS,

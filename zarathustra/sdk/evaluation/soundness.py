@@ -9,8 +9,9 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
-from zarathustra.core.statistics.worst_half import compute_proven_gain
+from zarathustra.core.statistics.worst_half import compute_proven_gain, compute_standard_error
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro, Seed
+from zarathustra.formats.cap_texts import check_test_noise
 from zarathustra.formats.measures import ONE, Measure
 from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.formats.spec import ProjectSpec
@@ -64,7 +65,9 @@ async def validate_soundness(
         warnings += await _check_seeding(score, job, all_runs, spec)
         warnings += _check_terms(all_runs[:MAX_RUNS], spec, terms)
         if spec.measure.goal is not None:
-            warnings += check_luck([one for run in all_runs for one in run.scores], terms)
+            sample = [round_score for run in all_runs for round_score in run.scores]
+            warnings += check_luck(sample, terms)
+            warnings += check_test_noise(terms, compute_standard_error(sample, terms.rounds))
     if (share := await measure_clipped_share(score, job, first, spec)) >= MANY_CLIPPED:
         setting = "LOSS_RANGE" if spec.has_python_evaluator else "loss_range"
         warnings.append(

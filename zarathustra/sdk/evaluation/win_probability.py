@@ -4,15 +4,16 @@ An evaluation samples its rounds independently, so resampling locally scored rou
 contract's promotion rule is applied to each. The samples of a round stay together.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from decimal import Decimal
-from typing import Final, Self
+from typing import Final, NamedTuple, Self
 
 import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.promotion import MAX_LOSS_NANO, ModelRun, compute_gain
+from zarathustra.core.statistics.worst_half import pool_scores
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro, Ppm
 
 TASKS: Final = 100
@@ -69,21 +70,32 @@ class Pool:
         return replace(self, scores=scores, losses=_clip_and_round(self.losses * share, MAX_LOSS_NANO))
 
 
+class SimulatedVerdict(NamedTuple):
+    """The challenger's score and its proven gain."""
+
+    score: int
+    gain: int
+
+
 def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: Rule) -> float:
     """Return the fraction of simulated evaluations that promote the challenger.
 
     The two pools must be paired by round.
     """
+    return sum(verdict.gain >= rule.min_gain for verdict in simulate_verdicts(champion, challenger, rule)) / TASKS
+
+
+def simulate_verdicts(champion: Pool, challenger: Pool, rule: Rule) -> Iterator[SimulatedVerdict]:
+    """Yield the results of TASKS simulated evaluations. The two pools must be paired by round."""
     random = np.random.default_rng(0)  # fixed seed, so the estimate is reproducible
-    promoted = 0
     for _ in range(TASKS):
         rounds = random.integers(0, champion.scores.size, rule.rounds)
-        runs = champion.choose(rounds), challenger.choose(rounds)
+        old, new = champion.choose(rounds), challenger.choose(rounds)
         gain = compute_gain(
-            *runs, k=rule.k, alpha_ppm=rule.alpha_ppm, level=rule.level, is_worst_half=rule.is_worst_half
+            old, new, k=rule.k, alpha_ppm=rule.alpha_ppm, level=rule.level, is_worst_half=rule.is_worst_half
         )
-        promoted += gain.lower_bound >= rule.min_gain
-    return promoted / TASKS
+        score = pool_scores(new.scores) if rule.is_worst_half else sum(new.scores) // rule.rounds
+        yield SimulatedVerdict(score, gain.lower_bound)
 
 
 def _clip_and_round(values: NDArray[np.float64], limit: int) -> Integers:

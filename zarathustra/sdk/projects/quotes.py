@@ -6,12 +6,12 @@ from zarathustra.chain.contracts import COIN
 from zarathustra.chain.gas_quotes import fetch_max_cost
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core import gas_costs
+from zarathustra.core import gas_costs, rewards
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.offers import Offer
-from zarathustra.core.project import ProjectParams, RewardRule, SubmissionStatus
+from zarathustra.core.project import ProjectParams, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.formats.measures import Measure
@@ -58,15 +58,11 @@ async def quote_project(reader: Reader, account: Address, terms: Terms) -> Quote
 
 
 def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro, guaranteed: Wei = Wei(0)) -> Wei:
-    """Return a winner's reward for the gain that operators certify. This mirrors `Rewards.sol`.
+    """Return a winner's reward for the gain that operators certify, before any cap.
 
     `guaranteed` is the competition's guaranteed part. Only `Terms` hold that themselves.
     """
-    if gain < terms.min_gain:
-        return Wei(0)
-    is_fixed = terms.reward_rule is RewardRule.FIXED
-    base = terms.guaranteed if isinstance(terms, Terms) else guaranteed
-    return terms.max_reward if is_fixed else Wei(min(base + terms.reward_rate * gain, terms.max_reward))
+    return rewards.compute_reward(terms, gain, guaranteed=terms.guaranteed if isinstance(terms, Terms) else guaranteed)
 
 
 def validate_funds(quote: Quote) -> None:
@@ -108,7 +104,10 @@ async def fetch_best_offer(reader: Reader, project_id: ProjectId, measure: Measu
     project = await reader.market.fetch_stored_project(project_id)
     headroom = measure.find_headroom(project.champion_score, project.min_gain) if measure.test_rows is None else None
     offer = await fetch_offer(reader, project_id, project)
-    return offer.limit_to(headroom, min_gain=project.min_gain, rule=project.reward_rule, rate=project.reward_rate)
+    unpaid = rewards.compute_unpaid(project, project.ledger, project.champion_score + (headroom or 0))
+    return offer.limit_to(
+        headroom, min_gain=project.min_gain, rule=project.reward_rule, rate=project.reward_rate, unpaid=unpaid
+    )
 
 
 async def _fetch_quote(reader: Reader, account: Address, token: Address, payment: Wei, *uses: GasUse) -> Quote:

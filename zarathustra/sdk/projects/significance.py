@@ -4,9 +4,9 @@ import re
 from decimal import Decimal
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
+from zarathustra.core.rewards import compute_min_reward
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level, find_opt_in_format, has_goal
 from zarathustra.sdk.projects.definition import Terms
@@ -35,8 +35,7 @@ def validate_level(evaluator: bytes, terms: Terms) -> None:
         raise Invalid(
             Reason.BAD_TERMS, f"alpha_ppm has no effect with {find_opt_in_format(evaluator)}: set the evaluator's level"
         )
-    is_fixed = terms.reward_rule is RewardRule.FIXED
-    reward = terms.max_reward if is_fixed else min(terms.max_reward, terms.reward_rate * terms.min_gain)
+    reward = compute_min_reward(terms)
     if not terms.fee or reward * level <= terms.fee:
         return
     needed = Decimal(1).scaleb((Decimal(terms.fee) / reward).adjusted())

@@ -11,7 +11,7 @@ import json
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import fields
+from dataclasses import fields, replace
 from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
 from functools import partial
@@ -20,6 +20,7 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, EthereumBlocks
+from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.competition import BUDGET_FEES
@@ -31,6 +32,7 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRul
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
+from zarathustra.formats.cap_texts import NO_CAPPED_MARKET
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.projects.definition import GuessedToken, Terms
 from zarathustra.sdk.projects.prize_and_bond import compute_min_bond, derive_prize
@@ -54,7 +56,7 @@ PRIZE_KEYS: Final = ("prize", "guaranteed", "full_gain", "baseline_loss", "margi
 REQUIRED_WITH_PRIZE: Final = ("baseline_loss", "fee", "deadline")
 REQUIRED_IN_CLASS: Final = ("fee", "deadline")
 DERIVED_FROM_PRIZE: Final = ("pool", "max_reward", "reward_rule", "reward_rate", "min_gain")
-KEYS: Final = frozenset({*(field.name for field in fields(Terms) if field.compare), *PRIZE_KEYS})
+KEYS: Final = frozenset({*(field.name for field in fields(Terms) if field.repr), *PRIZE_KEYS})
 # A network replaces these with its own. They are those of a default deployment, for checks without a network.
 PRIZE_TASKS: Final = MappingProxyType({"attempt_blocks": 300, "max_attempts": 24})
 
@@ -151,12 +153,21 @@ def validate_reward_rate(terms: Terms) -> None:
     The contracts allow that, but it means that an owner has changed the amounts or the token and forgotten the rate.
     """
     rest = terms.max_reward - terms.guaranteed
-    if terms.reward_rule is RewardRule.LINEAR and 0 < rest <= terms.reward_rate * terms.min_gain:
+    if terms.reward_rule is not RewardRule.FIXED and 0 < rest <= terms.reward_rate * terms.min_gain:
         raise Invalid(
             Reason.BAD_TERMS,
             f"reward_rate: the smallest gain would earn the whole {terms.currency.format(terms.max_reward)}. Lower the "
             'rate, or set reward_rule = "fixed" if you mean that',
         )
+
+
+def fit_reward_rule(terms: Terms, release: Release) -> Terms:
+    """Return the terms without the cap if the market lacks it. Raises Invalid(BAD_TERMS) unless they allow that."""
+    if terms.reward_rule is not RewardRule.CAPPED or release.caps_rewards:
+        return terms
+    if not terms.allow_uncapped:
+        raise Invalid(Reason.BAD_TERMS, f'reward_rule: {NO_CAPPED_MARKET} To publish without the cap, use "linear"')
+    return replace(terms, reward_rule=RewardRule.LINEAR)
 
 
 def set_terms(text: bytes, **values: int | str) -> bytes:
@@ -205,6 +216,10 @@ def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]
         (
             terms.reward_rule is RewardRule.FIXED or terms.gate == ZERO_ADDRESS,
             'gate: needs reward_rule = "fixed", because gains on different data have no common price',
+        ),
+        (
+            terms.reward_rule is not RewardRule.CAPPED or not terms.deadline,
+            'reward_rule: a competition has only one winner, so use "linear" instead of "capped"',
         ),
         (terms.min_gain > 0, "min_gain: must be more than 0"),
         (terms.min_gain >= MIN_GAIN_TOLERANCES * terms.tolerance, "min_gain: must be at least 10 × tolerance"),
@@ -308,7 +323,7 @@ def _parse_rule(name: str, value: object) -> RewardRule:
     try:
         return RewardRule[str(value).strip().upper()]
     except KeyError:
-        raise _bad_value_error(name, value, '"fixed" or "linear"') from None
+        raise _bad_value_error(name, value, '"fixed", "linear" or "capped"') from None
 
 
 def _parse_flag(name: str, value: object) -> bool:
@@ -347,7 +362,7 @@ _PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(
         **dict.fromkeys(("open_blocks", "gate_blocks"), _parse_period),
         "reward_rule": _parse_rule,
         "deadline": _parse_deadline,
-        "owner_pays_misses": _parse_flag,
+        **dict.fromkeys(("owner_pays_misses", "allow_uncapped"), _parse_flag),
         **dict.fromkeys(("token", "gate"), _parse_contract),
     }
 )

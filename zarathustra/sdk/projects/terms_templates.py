@@ -6,6 +6,8 @@ from decimal import ROUND_UP, Context
 from typing import Final
 
 from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, Token, format_ether
+from zarathustra.core.project import RewardRule
+from zarathustra.core.rewards import RewardSchedule, compute_reward
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import ONE, Measure
@@ -81,7 +83,7 @@ class Prize:
 
     def compute_reward(self, proven_gain: int) -> Wei:
         """Return the reward in wei for a score improvement whose lower confidence bound is given."""
-        return Wei(min(MAX_REWARD, self.rate * proven_gain) if proven_gain >= self.min_gain else 0)
+        return compute_reward(RewardSchedule(RewardRule.LINEAR, self.rate, MAX_REWARD, self.min_gain), proven_gain)
 
 
 def choose_prize(measure: Measure, baseline: Micro) -> Prize:

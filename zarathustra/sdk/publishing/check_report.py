@@ -11,6 +11,7 @@ from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Micro
+from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import describe_deciding_batches, describe_next_step, describe_pay
 from zarathustra.formats.measures import ONE, Ceilings, Measure
 from zarathustra.formats.model_file import read_graph
@@ -142,6 +143,8 @@ def _describe_continuous(project: LocalProject, tried: Preflight | CompetitionPr
     baseline = tried.baseline_score if isinstance(tried, Preflight) else None
     rows = {"rewards": describe_rewards(terms, measure, baseline) + _warn_of_split_improvements(project, tried)}
     rows |= _describe_best_reward(project, tried)
+    if cap := describe_cap(terms, terms.currency):
+        rows["cap"] = cap
     if measure.goal is None:
         return rows | {"level": _describe_level(project)}
     return rows | {
@@ -290,7 +293,7 @@ def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = No
         prize = build_prize(terms, terms.guaranteed, terms.currency, measure)
         return replace(prize, baseline=baseline).describe()
     least = f"a proven gain of {measure.format_gain(terms.min_gain, baseline)} in {measure.name}"
-    if measure.goal is not None and terms.reward_rule is RewardRule.LINEAR:
+    if measure.goal is not None and terms.reward_rule is not RewardRule.FIXED:
         step = "" if baseline is None else f"{describe_next_step(measure, baseline, terms, terms.currency)}. "
         most = terms.currency.format(terms.max_reward)
         return f"{step}{describe_pay(measure)} A win needs {least}, and earns at most {most}"

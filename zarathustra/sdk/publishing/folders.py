@@ -14,9 +14,11 @@ from zarathustra.core.competition import Rules
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.files.user_files import read_file
+from zarathustra.formats.cap_texts import NO_CAPPED_MARKET, UNCAPPED, is_uncapped
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_test_data
 from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
@@ -63,7 +65,7 @@ from zarathustra.sdk.projects.folder import (
 )
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
-from zarathustra.sdk.projects.terms import MAX_COUNT, validate_reward_rate, validate_terms
+from zarathustra.sdk.projects.terms import MAX_COUNT, fit_reward_rule, validate_reward_rate, validate_terms
 from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_deposit, validate_engine
 from zarathustra.sdk.publishing.relayer_payments import log_plan, send_payments
 from zarathustra.sdk.publishing.relayer_quotes import (
@@ -80,6 +82,12 @@ LATER_TERMS: Final = ("deadline", "guaranteed", "invited_entries")  # the fields
 NO_RELEASE_KEY: Final = (
     "This project has no release key, so entrants cannot leave encrypted entries and must come back to claim. With "
     "prediction files, they can also test guessed labels against the test set's hash. Run `project init` again."
+)
+PUBLIC_DATA: Final = (
+    "Contributors get everything in `data=` (the public file data.safetensors), and can train on it. If your test "
+    "takes its examples from there, even with added noise, you will pay for models that memorize them and are no "
+    "better on new ones: hide them with `create_competition(module=..., test=...)`. A vocabulary, a mask or a "
+    "teacher's weights are safe."
 )
 RELAYERS_GRADE: Final = (
     "You cannot grade this class on your own machine, because {why}. It gets grades only if its test set is released "
@@ -115,6 +123,7 @@ class LocalProject:
     leaderboard_labels: bytes = b""
     is_margin_dropped: bool = False
     gas: GasQuote | None = None
+    has_capped_market: bool = True
 
     @property
     def spec(self) -> ProjectSpec:
@@ -122,11 +131,23 @@ class LocalProject:
 
     @property
     def warnings(self) -> list[str]:
-        """The protections that a competition would lack, a fee that does not cover gas, and secrets in source files."""
+        """The protections that a project would lack, a fee that does not cover gas, and risks in public files."""
         has_no_key = bool(self.test_set) and self.spec.metadata.release_key is None
         low_fee = check_gas(self.terms.fee, self.terms.currency, self.gas)
         secrets = [warning for name, source in self.sources.items() for warning in check_secrets(name, source)]
-        return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key + low_fee + secrets
+        public_data = [PUBLIC_DATA] if self.artefacts.data and self.spec.has_python_evaluator else []
+        return (
+            [MARGIN_DROPPED] * self.is_margin_dropped
+            + [NO_RELEASE_KEY] * has_no_key
+            + self._check_cap()
+            + low_fee
+            + secrets
+            + public_data
+        )
+
+    def _check_cap(self) -> list[str]:
+        remedy = 'Set reward_rule = "capped" in terms.toml.' if self.has_capped_market else NO_CAPPED_MARKET
+        return [f"{UNCAPPED} {remedy}"] if is_uncapped(self.measure, self.terms) else []
 
     @property
     def sources(self) -> dict[str, bytes]:
@@ -343,9 +364,18 @@ async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
     rules = await fetch_rules(reader) if project.test_set else None
     terms = apply_rules(terms, rules)
     validate_amounts(project.artefacts, terms, limits, await reader.market.fetch_min_fee(terms.token))
+    release = reader.deployment.get_newest_release()
+    terms = fit_reward_rule(terms, release)
     fitted = fit_margin(terms, reader.network)
     gas = await fetch_gas_quote(reader.rpc, reader.deployment.get_newest_market(), terms.token)
-    return replace(project, terms=fitted, rules=rules, is_margin_dropped=fitted != terms, gas=gas)
+    return replace(
+        project,
+        terms=fitted,
+        rules=rules,
+        is_margin_dropped=fitted != terms,
+        gas=gas,
+        has_capped_market=release.caps_rewards,
+    )
 
 
 class _UnquotedString(str):
@@ -366,6 +396,8 @@ def open_project_payment(deployment: Deployment, account: Address, project: Loca
     because the metadata contains its CID.
     """
     artefacts, terms = project.artefacts, project.terms
+    if terms.allow_uncapped and terms.reward_rule is RewardRule.CAPPED:
+        terms = replace(terms, reward_rule=RewardRule.LINEAR)  # the network may have got the cap since the payment
     files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)
     values = {field.name: getattr(terms, field.name) for field in fields(terms) if field.compare}
     shown = ", ".join(f"{name}={value!r}" for name, value in values.items() if value or name not in LATER_TERMS)

@@ -17,6 +17,7 @@ from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
 from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMAT, Architecture
+from zarathustra.formats.cap_texts import NO_CAPPED_MARKET, UNCAPPED
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
@@ -55,6 +56,7 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.gates import set_project_gate, validate_gate
 from zarathustra.sdk.projects.preprocessing import copy_preprocessing_link
 from zarathustra.sdk.projects.significance import validate_level
+from zarathustra.sdk.projects.terms import fit_reward_rule
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.store.unixfs import compute_cid
 
@@ -196,6 +198,9 @@ async def publish_project(
     check_artefacts(artefacts, rounds=terms.rounds)
     validate_level(artefacts.evaluator, terms)
     validate_engine(artefacts, terms, client.reader.network)
+    if (fitted := fit_reward_rule(terms, client.reader.deployment.get_newest_release())) != terms:
+        log_notice(build_warning(f"{UNCAPPED} {NO_CAPPED_MARKET}"))
+        terms = fitted
     await client.reader.market.validate_newest_market()
     if not await _is_paid(client, payment):
         await validate_token(client, terms.token)

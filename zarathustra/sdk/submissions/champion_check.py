@@ -16,8 +16,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.owner_code.consent import Consent
-from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
+from zarathustra.sdk.evaluation.dry_runs import Trial, check_cap_loss, try_model
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.attempts import Attempts
@@ -59,6 +60,8 @@ class ChampionCheck:
         self._warn_of_lost_tickets(attempts)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
+            for warning in await fetch_contributor_warnings(self.reader, project_id):
+                self.notify(build_warning(warning))
             await self._check_against(record, model, attempts)
             checked = record
 
@@ -124,7 +127,10 @@ class ChampionCheck:
 
     async def _dry_run(self, project_id: ProjectId, model: bytes) -> Outcome:
         await validate_may_score(self.reader, project_id)
-        return (await self.score(self.reader, project_id, model)).outcome
+        trial = await self.score(self.reader, project_id, model)
+        for warning in check_cap_loss(trial):
+            self.notify(build_warning(warning))
+        return trial.outcome
 
     async def _has_goal(self, project_id: ProjectId) -> bool:
         return has_goal((await fetch_spec(self.reader, project_id, "evaluator")).get_file("evaluator"))

@@ -33,7 +33,8 @@ from zarathustra.sdk.submissions.contributor import (
     read_saved_parameters,
     save_or_reuse_ticket,
 )
-from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
+from zarathustra.sdk.submissions.full_queue import join_queue
+from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry, skip_repeats
 from zarathustra.sdk.submissions.revealing import Revealer, has_python_evaluator
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
@@ -109,7 +110,7 @@ async def _fetch_submission(reader: Reader, ticket: Ticket, index: SubmissionInd
     return Standing(ticket, head, index, stored.status, stored.outcome, last)
 
 
-async def enter(
+async def enter(  # noqa: PLR0913  (the options are keywords)
     client: Client,
     tickets: TicketFolder,
     project_id: ProjectId,
@@ -119,16 +120,22 @@ async def enter(
     notify: Notify = log_notice,
     score: TryModel = try_model,
     force: bool = False,
+    queue_seconds: float = 0,
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
     Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
     another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
-    model, and as `ChampionCheck` does, which `force` overrides.
+    model, and as `ChampionCheck` does, which `force` overrides. If the queue is full, this waits up to `queue_seconds`
+    for a free slot, and then repeats all checks.
     """
-    check = ChampionCheck(client.reader, tickets, notify, score, force)
-    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
-    return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
+    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force)
+
+    async def submit() -> Entered:
+        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+        return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
+
+    return await join_queue(client.reader, project_id, submit, notify, seconds=queue_seconds)
 
 
 async def commit_model(
@@ -145,8 +152,12 @@ async def commit_model(
     Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
     """
     check = ChampionCheck(client.reader, tickets, notify, force=force)
-    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
-    return await _commit(client, tickets, path, ticket, notify)
+
+    async def submit() -> SubmissionIndex:
+        path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+        return await _commit(client, tickets, path, ticket, notify)
+
+    return await join_queue(client.reader, project_id, submit, notify)
 
 
 async def find_ticket(
@@ -178,6 +189,8 @@ async def _validate_and_save_model(
         known=known,
         check=partial(check.run, parameters),
     )
+    if check.force:
+        tickets.mark_forced(ticket)
     if path in known:
         await _check_unpaid_ticket(client, tickets, path, ticket, check)
     return path, ticket

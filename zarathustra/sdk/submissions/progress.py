@@ -102,7 +102,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         report_cid=report_cid,
         is_claim=index != BASELINE_INDEX and competition.deadline != 0 and not competition.is_check(index),
         kind=classify_submission(competition, index),
-        miss=await _fetch_miss(reader, project_id, submission) if is_miss else "",
+        miss=await _fetch_miss(reader, project_id, submission, project.min_gain) if is_miss else "",
         reward=await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None,
     )
 
@@ -183,7 +183,7 @@ async def _fetch_stakes(reader: Reader, opened: TaskOpened | None) -> Mapping[Op
     return sealed.stakes
 
 
-async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submission) -> str:
+async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submission, min_gain: int) -> str:
     from zarathustra.formats.gain_texts import explain_miss
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
@@ -192,6 +192,7 @@ async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submiss
         champion=submission.champion_score,
         challenger=submission.challenger_score,
         bound=submission.gain_lower_bound,
+        min_gain=min_gain,
     )
 
 

@@ -16,10 +16,10 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import ModelImproved
-from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn
+from zarathustra.core.formatting.turns import describe_capped_plan, describe_plan, describe_stopping, describe_turn
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
-from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
+from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_capped_plan, choose_plan
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
@@ -39,7 +39,7 @@ class Revealer:
     """Waits until a committed submission is first in the queue, and then reveals its model.
 
     If another model has become the project's best meanwhile and this one cannot beat it, the submission is forfeited
-    instead, and the model stays private.
+    instead, and the model stays private. The same happens if the cap would now halve its reward.
     """
 
     def __init__(self, client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify, score: TryModel) -> None:
@@ -115,9 +115,12 @@ class Revealer:
             self._notify(Notice("new champion", f"your model is revealed without a local check: {error.message}"))
             return Plan.REVEAL
         chance, is_free = trial.promotion_chance, project.owner_pays_misses
-        plan = choose_plan(trial.outcome, chance, can_forfeit=self._can_forfeit, owner_pays_misses=is_free)
-        token = await self._reader.tokens.fetch(project.token)
-        text = describe_plan(plan, chance or 0, fee=token.format(project.fee))
+        fee = (await self._reader.tokens.fetch(project.token)).format(project.fee)
+        if plan := choose_capped_plan(trial.cap_loss, is_forced=self._tickets.is_forced(self._ticket)):
+            text = describe_capped_plan(plan, trial.cap_loss, fee=fee)
+        else:
+            plan = choose_plan(trial.outcome, chance, can_forfeit=self._can_forfeit, owner_pays_misses=is_free)
+            text = describe_plan(plan, chance or 0, fee=fee)
         self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
         return plan
 

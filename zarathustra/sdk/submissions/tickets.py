@@ -3,6 +3,7 @@
     <folder>/<chain id>-<project id>-<commitment>.json            open ticket: may still need its commit or reveal
     <folder>/<chain id>-<project id>-<commitment>.safetensors     the model, until it is revealed
     <folder>/<chain id>-<project id>-<commitment>.payer           empty marker: another account pays the bond
+    <folder>/<chain id>-<project id>-<commitment>.forced          empty marker: reveal despite the reward's cap
     <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
     <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
 
@@ -174,7 +175,16 @@ class TicketFolder:
 
     def leave_to_payer(self, ticket: Ticket) -> None:
         """Record that another account pays the bond, so `submission resume` will not. Raises Invalid(BAD_TICKET)."""
-        path = _get_payer_marker_path(self._folder / ticket.name)
+        self._create_marker(_get_payer_marker_path(self._folder / ticket.name))
+
+    def mark_forced(self, ticket: Ticket) -> None:
+        """Record `--force`, so that it still applies in `submission resume`. Raises Invalid(BAD_TICKET)."""
+        self._create_marker(_get_force_marker_path(self._folder / ticket.name))
+
+    def is_forced(self, ticket: Ticket) -> bool:
+        return _get_force_marker_path(self._folder / ticket.name).exists()
+
+    def _create_marker(self, path: Path) -> None:
         with self._lock_for_writing(path):
             if not path.exists():
                 create_file(path, b"", mode=PRIVATE)
@@ -278,6 +288,7 @@ class TicketFolder:
         try:
             _get_model_path(path).unlink(missing_ok=True)
             _get_payer_marker_path(path).unlink(missing_ok=True)
+            _get_force_marker_path(path).unlink(missing_ok=True)
             path.with_suffix(".payment").unlink(missing_ok=True)
             finished.mkdir(mode=0o700, exist_ok=True)
             path.replace(finished / path.name)
@@ -299,6 +310,10 @@ def _get_model_path(path: Path) -> Path:
 
 def _get_payer_marker_path(path: Path) -> Path:
     return path.with_suffix(".payer")
+
+
+def _get_force_marker_path(path: Path) -> Path:
+    return path.with_suffix(".forced")
 
 
 def load_ticket(path: Path) -> Ticket:

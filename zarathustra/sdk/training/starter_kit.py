@@ -20,6 +20,7 @@ from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
+from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import write_goal_invitation
 from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata import MODEL_SOURCE, Metadata
@@ -171,7 +172,7 @@ def _build_brief(
     if measure.goal is None:
         invitation = write_invitation(score, project.min_gain, reward, is_fixed=is_fixed, measure=measure)
     else:
-        invitation = write_goal_invitation(measure, score, project, token)
+        invitation = write_goal_invitation(measure, score, project, token, project.ledger)
     return Brief(
         project_id=project_id,
         invitation=invitation,
@@ -184,6 +185,7 @@ def _build_brief(
             project.worse_tolerance, score - project.worse_tolerance if is_scored else None
         ),
         is_fixed_reward=is_fixed,
+        cap=describe_cap(project, token),
         bond=token.format(project.bond),
         fee=token.format(project.fee),
         owner_pays_misses=project.owner_pays_misses,

@@ -19,6 +19,7 @@ def test_shipped_project_is_equivalent_to_a_new_one(tmp_path):
     shipped, new = load_project(PROJECT_FOLDER), load_project(tmp_path / "new")
 
     assert (new.artefacts.evaluator, new.measure) == (shipped.artefacts.evaluator, shipped.measure)
+    assert (new.terms.reward_rule.name, shipped.terms.reward_rule.name) == ("CAPPED", "CAPPED")
     for name in ("rounds", "pool", "max_reward", "reward_rate", "worse_tolerance"):  # fees follow the machine's speed
         assert getattr(new.terms, name) == pytest.approx(getattr(shipped.terms, name), rel=0.02), name
     orbits = generate(np.random.default_rng(1), 100)[0].astype(np.float32)

@@ -1,0 +1,64 @@
+"""Warnings about the cap of a published project's rewards, for its owner and for contributors."""
+
+import asyncio
+from contextlib import suppress
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.events import TaskSubmitted
+from zarathustra.core.offers import build_successor_command
+from zarathustra.core.project import ProjectStatus, RewardRule
+from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId
+from zarathustra.formats.cap_texts import check_allowance, check_baseline, check_test_noise, check_uncapped
+from zarathustra.formats.limits import MAX_REPORT_BYTES
+from zarathustra.formats.report import find_standard_error
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.projects.listing import METADATA_SECONDS
+from zarathustra.sdk.projects.scoring import fetch_measure
+
+
+async def fetch_owner_warnings(reader: Reader, project_id: ProjectId) -> list[str]:
+    """Warn of an open project that lacks the cap, or whose baseline got an unexpected score."""
+    project = await reader.market.fetch_stored_project(project_id)
+    if project.status is not ProjectStatus.OPEN or project.reward_rule is RewardRule.FIXED:
+        return []
+    measure = await fetch_measure(reader, project_id)
+    if project.reward_rule is RewardRule.CAPPED:
+        estimate = await _fetch_baseline_estimate(reader, project_id)
+        return check_baseline(measure, project, estimate=estimate, measured=project.baseline_score)
+    has_capped_market = reader.deployment.get_newest_release().caps_rewards
+    return check_uncapped(
+        measure, project, successor_command=build_successor_command(project_id) if has_capped_market else None
+    )
+
+
+async def fetch_contributor_warnings(reader: Reader, project_id: ProjectId) -> list[str]:
+    """Warn if an open project's cap is likely to reduce an honest reward. This runs none of the owner's code."""
+    project = await reader.market.fetch_stored_project(project_id)
+    if project.status is not ProjectStatus.OPEN or project.reward_rule is not RewardRule.CAPPED:
+        return []
+    measure = await fetch_measure(reader, project_id)
+    return [
+        *check_allowance(measure, project, project.ledger, project.champion_score),
+        *check_test_noise(project, await _fetch_baseline_error(reader, project_id, project.created_at)),
+    ]
+
+
+async def _fetch_baseline_estimate(reader: Reader, project_id: ProjectId) -> Micro | None:
+    with suppress(ZarathustraError, TimeoutError):
+        async with asyncio.timeout(METADATA_SECONDS):
+            return (await fetch_spec(reader, project_id, "metadata")).metadata.baseline_score
+    return None
+
+
+async def _fetch_baseline_error(reader: Reader, project_id: ProjectId, created_at: BlockNumber) -> Micro | None:
+    """Return the standard error in the operators' report on the baseline, or None if that is unavailable."""
+    with suppress(ZarathustraError, TimeoutError):
+        search = EventSearch(reader.rpc, reader.deployment)
+        for event in await search.find_of_submission(project_id, BASELINE_INDEX, created_at):
+            if isinstance(event.fact, TaskSubmitted):
+                download = reader.artefacts.fetch(Cid(event.fact.proof_of_task), max_bytes=MAX_REPORT_BYTES)
+                return find_standard_error(await asyncio.wait_for(download, METADATA_SECONDS))
+    return None

@@ -186,7 +186,7 @@ def describe(
     template = special.get(type(fact)) or _TEMPLATES[type(fact)]
     meaning = _explain_event(fact, token, subject.payee)
     if isinstance(fact, events.SubmissionSettled):
-        meaning = _explain_verdict(fact, measure)
+        meaning = _explain_verdict(fact, measure, subject.min_gain)
     if isinstance(fact, events.ModelImproved) and measure:
         meaning = f", better by at least {measure.format_gain(fact.gain_lower_bound)} in {name_distance(measure)}"
     if subject.is_graded_by_host and isinstance(fact, events.CheckEnded) and fact.release_until:
@@ -228,12 +228,14 @@ def _explain_event(fact: Fact | Message | Reminder, token: Token | None, payee: 
             return _explain_owners_duty(fact, token)
 
 
-def _explain_verdict(fact: events.SubmissionSettled, measure: Measure | None) -> str:
+def _explain_verdict(fact: events.SubmissionSettled, measure: Measure | None, min_gain: int | None) -> str:
     champion, challenger = fact.champion_score, fact.challenger_score
     if fact.index == BASELINE:
         return "The baseline is accepted." if fact.outcome is Outcome.NOT_IMPROVED else explain_outcome(fact.outcome)
     if fact.outcome is Outcome.NOT_IMPROVED:
-        miss = explain_miss(measure, champion=champion, challenger=challenger, bound=fact.gain_lower_bound)
+        miss = explain_miss(
+            measure, champion=champion, challenger=challenger, bound=fact.gain_lower_bound, min_gain=min_gain
+        )
         return explain_outcome(fact.outcome, miss=miss)
     if measure and fact.outcome in SCORED:
         return f"The test gave {measure.format_change(champion, challenger)}. {explain_outcome(fact.outcome)}"

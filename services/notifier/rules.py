@@ -66,6 +66,7 @@ class Subject:
     is_class: bool = False  # whether the competition has no prize
     payee: Address | None = None  # of a winning claim, if not its author
     is_graded_by_host: bool = False  # whether it is a class that needs no release
+    min_gain: int | None = None  # of a project with a cap, where a model can reach it and still miss
 
 
 @dataclass(frozen=True)

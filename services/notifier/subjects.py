@@ -9,11 +9,13 @@ from services.notifier.states import build_claims
 from zarathustra.core import events
 from zarathustra.core.events import Fact
 from zarathustra.core.messages import Message
+from zarathustra.core.project import RewardRule
 from zarathustra.core.types import Address, ProjectId
 
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS projects (id INTEGER PRIMARY KEY, token BLOB NOT NULL) STRICT;
 CREATE TABLE IF NOT EXISTS evaluators (project_id INTEGER PRIMARY KEY, cid TEXT NOT NULL) STRICT;
+CREATE TABLE IF NOT EXISTS caps (project_id INTEGER PRIMARY KEY, min_gain INTEGER) STRICT;
 CREATE TABLE IF NOT EXISTS submissions (
     project_id  INTEGER NOT NULL,
     number      INTEGER NOT NULL,
@@ -54,6 +56,8 @@ class Subjects:
             case events.ProjectCreated():
                 self._upsert("projects", id=fact.project_id, token=fact.params.token)
                 self._upsert("evaluators", project_id=fact.project_id, cid=fact.params.evaluator_cid)
+                is_capped = fact.params.reward_rule is RewardRule.CAPPED
+                self._upsert("caps", project_id=fact.project_id, min_gain=fact.params.min_gain if is_capped else None)
                 self._upsert("submissions", project_id=fact.project_id, number=BASELINE, contributor=fact.owner)
             case events.SubmissionCommitted():
                 self._upsert("submissions", project_id=fact.project_id, number=fact.index, contributor=fact.contributor)
@@ -67,6 +71,7 @@ class Subjects:
             task = self._query_first_row("SELECT project_id, number FROM tasks WHERE id = ?", fact.task_id)
             project_id, index = task or (None, None)
         operators = (getattr(fact, name, None) for name in ("operator", "performer"))
+        cap = self._query_first_row("SELECT min_gain FROM caps WHERE project_id = ?", project_id)
         return Subject(
             project_id=None if project_id is None else ProjectId(project_id),
             index=index,
@@ -78,6 +83,7 @@ class Subjects:
             is_check=self.competitions.is_check(project_id, index),
             is_class=self.competitions.is_class(project_id),
             payee=self._find_payee(fact),
+            min_gain=cap[0] if cap else None,
         )
 
     def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:

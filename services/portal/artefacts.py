@@ -27,6 +27,7 @@ from services.portal.projection.tables import (
     PREPROCESSING,
     PROBLEM,
     REPORT,
+    STANDARD_ERROR,
     TOKEN,
     files,
 )
@@ -47,7 +48,7 @@ from zarathustra.formats.open_architecture import (
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
 from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing, list_attachments, parse_preprocessing
-from zarathustra.formats.report import find_confidence_bound
+from zarathustra.formats.report import find_confidence_bound, find_standard_error
 from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles, count_parameters
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import has_goal
@@ -123,6 +124,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         DATA_FILES: build_fetcher(MAX_PREPROCESSING_BYTES, find_data_files),
         REPORT: build_fetcher(MAX_REPORT_BYTES, find_reason),
         BOUND: build_fetcher(MAX_REPORT_BYTES, find_confidence_bound),
+        STANDARD_ERROR: build_fetcher(MAX_REPORT_BYTES, find_standard_error),
     }
     return finders if tokens is None else {**finders, TOKEN: partial(fetch_token, tokens)}
 

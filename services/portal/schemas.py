@@ -11,6 +11,8 @@ from typing import Annotated, Any, Generic, TypeVar
 from msgspec import Meta
 
 from zarathustra.core.competition import CHECKED_VERSION
+from zarathustra.core.project import RewardRule
+from zarathustra.core.rewards import Ledger, RewardSchedule
 from zarathustra.core.types import Cid
 from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.measures import MAX_DIGITS, Ceilings, Measure
@@ -38,9 +40,11 @@ class Terms:
     architecture_cid: CidText
     parameters_cid: CidText
     evaluator_cid: CidText
-    reward_rule: Annotated[str, Meta(description="FIXED pays max_reward; LINEAR pays by the gain, up to max_reward.")]
+    reward_rule: Annotated[
+        str, Meta(description="FIXED pays max_reward; LINEAR and CAPPED pay by the gain, up to max_reward.")
+    ]
     max_reward: Amount
-    reward_rate: Annotated[Amount, Meta(description="LINEAR: the reward for each millionth of proven gain.")]
+    reward_rate: Annotated[Amount, Meta(description="The reward for each millionth of proven gain, unless FIXED.")]
     bond: Amount
     fee: Annotated[Amount, Meta(description="The operators' fee for one evaluation.")]
     min_gain: Score
@@ -53,6 +57,10 @@ class Terms:
     reveal_blocks: int
     dispute_blocks: int
     owner_pays_misses: bool
+
+    @property
+    def rewards(self) -> RewardSchedule:
+        return RewardSchedule(RewardRule[self.reward_rule], int(self.reward_rate), int(self.max_reward), self.min_gain)
 
 
 @dataclass(frozen=True)
@@ -438,7 +446,10 @@ class Project:
     winners: Annotated[int, Meta(description="How many more rewards the project can pay at most.")] = 0
     obstacle: Annotated[str, Meta(description="Why a new entry cannot win; empty if it can.")] = ""
     score_to_beat: Annotated[
-        Score | None, Meta(description="The champion's score plus the minimum gain; null in a competition.")
+        Score | None,
+        Meta(
+            description="The champion's score plus the minimum gain, or the cap's higher limit; null in a competition."
+        ),
     ] = None
     measure: Measure | None = None  # None until the evaluator is fetched, or if it is invalid
     unit: Annotated[Token | None, Meta(description="The token's symbol and decimals; null if unknown.")] = None
@@ -458,6 +469,13 @@ class Project:
     value_to_beat: Annotated[float | None, Meta(description="`score_to_beat` in the metric's own unit.")] = None
     lacks_funds: Annotated[bool, Meta(description="Whether a continuous project waits for a top-up.")] = False
     has_reached_goal: Annotated[bool, Meta(description="Whether the champion is as good as the goal.")] = False
+    capped_total: Annotated[
+        Amount | None, Meta(description="CAPPED: the paid and withheld rewards, which count against the cap.")
+    ] = None
+
+    @property
+    def ledger(self) -> Ledger:
+        return Ledger(self.baseline_score or 0, int(self.capped_total or 0))
 
     @property
     def best_reward(self) -> str:

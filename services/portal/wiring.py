@@ -11,7 +11,7 @@ from aiohttp.typedefs import Middleware
 
 from services.portal.agreement import Agreement
 from services.portal.api.accounts import build_account_endpoints
-from services.portal.api.endpoints import ENDPOINTS, build_api, build_health
+from services.portal.api.endpoints import build_api, build_endpoints, build_health
 from services.portal.api.feed import Feed
 from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.api.restaking import RestakingReader
@@ -149,7 +149,12 @@ def build_portal(
         with streams.hold(name_reader(request)):
             return await feed.on_events(request)
 
-    endpoints = [*ENDPOINTS, restaking.build_endpoint(), *build_account_endpoints(deployment), health]
+    endpoints = [
+        *build_endpoints(deployment.get_release),
+        restaking.build_endpoint(),
+        *build_account_endpoints(deployment),
+        health,
+    ]
     endpoints.append(monitor.build_endpoint())
     endpoints += build_standing_endpoints(relayers)
     endpoints += build_update_endpoints(denylist)

@@ -16,6 +16,7 @@ from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_account
 from services.portal.projection.reads.conduct import read_conduct
+from services.portal.projection.reads.fees import GetRelease
 from services.portal.projection.reads.offers import ProjectFilter, list_offers, sum_paid
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import list_standings
@@ -36,6 +37,7 @@ from services.portal.schemas import (
     SubmissionStory,
     Task,
 )
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -156,78 +158,87 @@ async def find_stats(connection: AsyncConnection, _asked: Question) -> Stats:
     return replace(await queries.read_stats(connection), paid=tuple(await sum_paid(connection)))
 
 
-ENDPOINTS: Final = (
-    Endpoint("projects", "Projects, the newest first", Page[Project], lambda db, q: queries.list_projects(db, q.part)),
-    Endpoint(
-        "offers",
-        "Open projects that can pay a reward, the highest reward first",
-        Page[Project],
-        lambda db, q: list_offers(db, parse_project_filter(q.options), q.part),
-        options=WISHES,
-    ),
-    Endpoint(
-        "accounts/{account}",
-        "An account's activity and balances",
-        AccountSummary,
-        lambda db, q: read_account(db, q.get_bytes("account", 20)),
-    ),
-    Endpoint(
-        "projects/{project}",
-        "One project",
-        Project,
-        lambda db, q: queries.find_project(db, q.get_number("project")),
-    ),
-    Endpoint(
-        "projects/{project}/parameters",
-        "The format of a project's model files",
-        ParametersForm,
-        lambda db, q: queries.find_parameters_form(db, q.get_number("project")),
-    ),
-    Endpoint(
-        "projects/{project}/leaderboard",
-        "A project's scored submissions, best first",
-        Page[LeaderboardRow],
-        find_leaders,
-    ),
-    Endpoint(
-        "projects/{project}/leaderboard.csv",
-        "A project's leaderboard as CSV",
-        str,
-        find_table,
-        content_type="text/csv",
-        encode=str.encode,
-    ),
-    Endpoint(
-        "projects/{project}/submissions",
-        "A project's submissions, the newest first",
-        Page[Submission],
-        find_submissions,
-        options=("contributor",),
-    ),
-    Endpoint(
-        "projects/{project}/submissions/{submission}",
-        "One submission, with its timeline and votes",
-        SubmissionStory,
-        lambda db, q: read_story(db, q.get_number("project"), q.get_number("submission")),
-    ),
-    Endpoint("projects/{project}/claims", "A competition's claims, the highest first", Page[Claim], find_claims),
-    Endpoint("operators", "Operators, by address", Page[Operator], lambda db, q: queries.list_operators(db, q.part)),
-    Endpoint(
-        "operators/{operator}",
-        "One operator",
-        Operator,
-        lambda db, q: queries.find_operator(db, q.get_bytes("operator", 20)),
-    ),
-    Endpoint(
-        "operators/{operator}/conduct",
-        "An operator's vote latency, abstentions and earnings",
-        Conduct,
-        lambda db, q: read_conduct(db, q.get_bytes("operator", 20)),
-    ),
-    Endpoint("tasks", "Tasks, the newest first", Page[Task], lambda db, q: queries.list_tasks(db, q.part)),
-    Endpoint("tasks/{task}", "One task", Task, lambda db, q: queries.find_task(db, q.get_bytes("task", 32))),
-    Endpoint("stats", "Totals for the whole marketplace", Stats, find_stats),
-)
+def build_endpoints(get_release: GetRelease) -> tuple[Endpoint, ...]:
+    """Return the API's main endpoints. An operator's share of a fee depends on the release of its project's market."""
+    return (
+        Endpoint(
+            "projects", "Projects, the newest first", Page[Project], lambda db, q: queries.list_projects(db, q.part)
+        ),
+        Endpoint(
+            "offers",
+            "Open projects that can pay a reward, the highest reward first",
+            Page[Project],
+            lambda db, q: list_offers(db, parse_project_filter(q.options), q.part),
+            options=WISHES,
+        ),
+        Endpoint(
+            "accounts/{account}",
+            "An account's activity and balances",
+            AccountSummary,
+            lambda db, q: read_account(db, q.get_bytes("account", 20)),
+        ),
+        Endpoint(
+            "projects/{project}",
+            "One project",
+            Project,
+            lambda db, q: queries.find_project(db, q.get_number("project")),
+        ),
+        Endpoint(
+            "projects/{project}/parameters",
+            "The format of a project's model files",
+            ParametersForm,
+            lambda db, q: queries.find_parameters_form(db, q.get_number("project")),
+        ),
+        Endpoint(
+            "projects/{project}/leaderboard",
+            "A project's scored submissions, best first",
+            Page[LeaderboardRow],
+            find_leaders,
+        ),
+        Endpoint(
+            "projects/{project}/leaderboard.csv",
+            "A project's leaderboard as CSV",
+            str,
+            find_table,
+            content_type="text/csv",
+            encode=str.encode,
+        ),
+        Endpoint(
+            "projects/{project}/submissions",
+            "A project's submissions, the newest first",
+            Page[Submission],
+            find_submissions,
+            options=("contributor",),
+        ),
+        Endpoint(
+            "projects/{project}/submissions/{submission}",
+            "One submission, with its timeline and votes",
+            SubmissionStory,
+            lambda db, q: read_story(db, q.get_number("project"), q.get_number("submission")),
+        ),
+        Endpoint("projects/{project}/claims", "A competition's claims, the highest first", Page[Claim], find_claims),
+        Endpoint(
+            "operators", "Operators, by address", Page[Operator], lambda db, q: queries.list_operators(db, q.part)
+        ),
+        Endpoint(
+            "operators/{operator}",
+            "One operator",
+            Operator,
+            lambda db, q: queries.find_operator(db, q.get_bytes("operator", 20)),
+        ),
+        Endpoint(
+            "operators/{operator}/conduct",
+            "An operator's vote latency, abstentions and earnings",
+            Conduct,
+            lambda db, q: read_conduct(db, q.get_bytes("operator", 20), get_release),
+        ),
+        Endpoint("tasks", "Tasks, the newest first", Page[Task], lambda db, q: queries.list_tasks(db, q.part)),
+        Endpoint("tasks/{task}", "One task", Task, lambda db, q: queries.find_task(db, q.get_bytes("task", 32))),
+        Endpoint("stats", "Totals for the whole marketplace", Stats, find_stats),
+    )
+
+
+ENDPOINTS: Final = build_endpoints(lambda _project_id: NEWEST)  # for describing the API without a deployment
 
 
 def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int], agreement: Agreement) -> Endpoint:

@@ -12,6 +12,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.api.endpoints import Question
 from services.portal.client_wheel import WHEEL_PATH
 from services.portal.pages.formatting import describe_promise, invite
+from services.portal.pages.goal import find_goal
 from services.portal.pages.markdown import render_document
 from services.portal.pages.metric import find_metric
 from services.portal.pages.server import PageServer
@@ -64,6 +65,7 @@ class Briefs:
             worse_tolerance=metric.shortfall(terms.worse_tolerance),
             rounds=terms.rounds,
             is_fixed_reward=terms.reward_rule == RewardRule.FIXED.name,
+            cap=goal.cap if (goal := find_goal(project)) else "",
             bond=format_token_amount(terms.bond, project.token, project.unit),
             fee=format_token_amount(terms.fee, project.token, project.unit),
             owner_pays_misses=terms.owner_pays_misses,

@@ -1,13 +1,13 @@
 """A continuous project's progress towards its goal, and the reward for the next step, as pages show them."""
 
 from dataclasses import dataclass
-from typing import NamedTuple
 
 from services.portal.pages.metric import format_significant
 from services.portal.schemas import Project
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
+from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import (
     Step,
     compute_progress,
@@ -24,17 +24,11 @@ class Goal:
 
     value: str
     pay: str
+    cap: str
     batches: str
     percent: int | None
     step: Step | None
     invitation: str
-
-
-class _RewardTerms(NamedTuple):
-    min_gain: int
-    reward_rule: RewardRule
-    reward_rate: int
-    max_reward: int
 
 
 def find_goal(project: Project) -> Goal | None:
@@ -42,16 +36,17 @@ def find_goal(project: Project) -> Goal | None:
     measure, terms, champion = project.measure, project.terms, project.champion_score
     if measure is None or measure.goal is None:
         return None
-    rewards = _RewardTerms(terms.min_gain, RewardRule[terms.reward_rule], int(terms.reward_rate), int(terms.max_reward))
+    rewards = terms.rewards
     percent, step, invitation = None, None, ""
     if champion is not None and project.baseline_score is not None:
         percent = compute_progress(measure, project.baseline_score, champion)
     if champion is not None and not project.obstacle:
-        step = find_next_step(measure, champion, rewards)
-        invitation = write_goal_invitation(measure, champion, rewards, _get_token(project))
+        step = find_next_step(measure, champion, rewards, project.ledger)
+        invitation = write_goal_invitation(measure, champion, rewards, _get_token(project), project.ledger)
     return Goal(
         value=format_significant(measure.goal, trim=True, best=measure.offset),
-        pay=describe_pay(measure) if rewards.reward_rule is RewardRule.LINEAR else "",
+        pay="" if rewards.reward_rule is RewardRule.FIXED else describe_pay(measure),
+        cap=describe_cap(rewards, _get_token(project)),
         batches=describe_deciding_batches(terms.rounds),
         percent=percent,
         step=step,

@@ -1,5 +1,6 @@
 """The pages about the network: its status and contracts, and its operators."""
 
+from functools import partial
 from typing import Any
 
 from aiohttp import web
@@ -39,7 +40,7 @@ def build_routes(
 
     return [
         web.get("/operators", server.show("operators.html", find_operators, has_parts=True)),
-        web.get("/operators/{operator}", server.show("operator.html", find_conduct)),
+        web.get("/operators/{operator}", server.show("operator.html", partial(find_conduct, deployment))),
         web.get("/network", server.show("network.html", find_network)),
     ]
 
@@ -48,5 +49,5 @@ async def find_operators(connection: AsyncConnection, asked: Question) -> dict[s
     return {"operators": await queries.list_operators(connection, asked.part)}
 
 
-async def find_conduct(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
-    return {"conduct": await read_conduct(connection, asked.get_bytes("operator", 20))}
+async def find_conduct(deployment: Deployment, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    return {"conduct": await read_conduct(connection, asked.get_bytes("operator", 20), deployment.get_release)}

@@ -11,6 +11,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
 from services.portal.derived.runner import MAX_MODEL_BYTES
+from services.portal.pages.cap_warnings import read_contributor_warnings
 from services.portal.pages.collapse import read_collapse
 from services.portal.pages.description import read_description, write_description
 from services.portal.pages.markdown import render_markdown
@@ -29,7 +30,7 @@ from services.portal.schemas import Project, Submission, Terms
 from services.portal.sources import read_sources
 from services.portal.write_ups import read_write_up
 from zarathustra.chain.port import Deployment
-from zarathustra.core.project import RewardRule
+from zarathustra.core.rewards import compute_min_reward
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata_changes import TERMS_STAY
 from zarathustra.formats.source_checks import check_encoding
@@ -74,6 +75,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "model": model,
         "updates": (await list_updates(connection, project, Part())).items,
         "write_up": await read_write_up(connection, project, denylist),
+        "cap_warnings": await read_contributor_warnings(connection, project),
         "sources": sources,
         "source_warnings": [warning for name, text in sources.items() for warning in check_encoding(name, text)],
         "related": [] if project.competition else await list_related(connection, project),
@@ -133,6 +135,7 @@ async def find_rules(deployment: Deployment, connection: AsyncConnection, asked:
 def compute_reward_range(terms: Terms) -> RewardRange:
     """Return the reward for the smallest improvement that wins, and the maximum reward."""
     most, rate = int(terms.max_reward), int(terms.reward_rate)
-    if terms.reward_rule == RewardRule.FIXED.name or rate * terms.min_gain >= most:
+    least = compute_min_reward(terms.rewards)
+    if least == most:
         return RewardRange(terms.max_reward, terms.max_reward, terms.min_gain)
-    return RewardRange(str(rate * terms.min_gain), terms.max_reward, -(-most // max(rate, 1)))
+    return RewardRange(str(least), terms.max_reward, -(-most // max(rate, 1)))

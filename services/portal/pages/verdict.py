@@ -81,7 +81,8 @@ def describe_verdict(story: SubmissionStory, project: Project) -> str:
     if story.claim is not None and one.outcome != "UNAVAILABLE":
         return _describe_claim_verdict(one, story.claim, project)
     metric = replace(metric, champion=one.champion_score)
-    if metric.goal is not None and one.index and (text := _describe_goal_outcome(one, project, metric)):
+    has_goal_or_cap = metric.goal is not None or project.capped_total is not None
+    if has_goal_or_cap and one.index and (text := _describe_goal_outcome(one, project, metric)):
         return text
     return _describe_outcome(one, project, metric)
 
@@ -90,7 +91,13 @@ def _describe_goal_outcome(one: Submission, project: Project, metric: Metric) ->
     """Describe a win or a miss in a project with a goal; empty for other outcomes."""
     champion, challenger = one.champion_score or 0, one.challenger_score or 0
     if one.outcome == "NOT_IMPROVED":
-        return explain_miss(metric.measure, champion=champion, challenger=challenger, bound=one.gain_lower_bound or 0)
+        return explain_miss(
+            metric.measure,
+            champion=champion,
+            challenger=challenger,
+            bound=one.gain_lower_bound or 0,
+            min_gain=project.terms.min_gain,
+        )
     if one.outcome != "IMPROVED":
         return ""
     won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"

@@ -14,6 +14,7 @@ from yarl import URL
 
 from services.portal.api.endpoints import Question, read_account_name, read_request
 from services.portal.api.responses import build_policy
+from services.portal.pages.cap_warnings import list_owner_warnings, read_contributor_warnings
 from services.portal.pages.collapse import read_collapse
 from services.portal.pages.server import Find, PageHandler, PageServer
 from services.portal.projection.actions import may_close
@@ -163,7 +164,12 @@ class WalletPages:
     async def _load_entry_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
         is_inexact = project.competition is not None and not await _has_exact_scores(connection, project)
-        return {"project": project, "is_inexact": is_inexact, "shuffled_warning": LOOKS_SHUFFLED}
+        return {
+            "project": project,
+            "is_inexact": is_inexact,
+            "shuffled_warning": LOOKS_SHUFFLED,
+            "cap_warnings": await read_contributor_warnings(connection, project),
+        }
 
     async def _load_owner_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
@@ -173,6 +179,7 @@ class WalletPages:
             "project": project,
             "owned": await read_owned(connection, project, clock),
             "collapse": await read_collapse(connection, project),
+            "cap_warnings": list_owner_warnings(project, self.deployment),
             "may_close": may_close(project, release, clock.block_at or project.created_at),
             "bound": await queries.read_confidence_bound(connection, winner) if winner else None,
         }

@@ -209,6 +209,7 @@ PROBLEM: Final = "problem"  # a sentence on the inputs and the target, by the CI
 DATA_FILES: Final = "data_files"  # the attachments that a preprocessing file names
 REPORT: Final = "report"
 BOUND: Final = "bound"  # the confidence bound of a plain gain, by the CID of its report
+STANDARD_ERROR: Final = "standard_error"  # of a baseline's score in a project with a goal, by the CID of its report
 USAGE: Final = "usage"  # a model's size, work and family, by "<architecture CID>/<model CID>"
 TOKEN: Final = "token"  # noqa: S105  # a coin, not a password
 files = Table(
@@ -231,6 +232,13 @@ _open_models = (
 IS_METADATA_CHANGE: Final = and_(facts.c.type == "MetadataChanged", facts.c.is_live)
 _metadata = union(select(facts.c.cid).where(IS_METADATA_CHANGE), select(projects.c.published_metadata_cid)).subquery()
 _wins = select(submissions.c.report_cid).where(submissions.c.status == "IMPROVED").subquery()
+baseline_reports = (
+    select(projects.c.project_id, facts.c.cid)
+    .join_from(projects, files, and_(files.c.kind == GOAL_METRIC, files.c.cid == projects.c.evaluator_cid))
+    .join(facts, and_(facts.c.project_id == projects.c.project_id, facts.c.submission_index == 0))
+    .where(files.c.document != b"null", facts.c.type == "TaskSubmitted", facts.c.is_live)
+    .subquery()
+)
 
 # For each kind, the column that lists the files to fetch.
 NAMES: Final[Mapping[str, ColumnElement[str]]] = {
@@ -248,6 +256,7 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     DATA_FILES: files.c.preprocessing_cid,
     REPORT: submissions.c.report_cid,
     BOUND: _wins.c.report_cid,
+    STANDARD_ERROR: baseline_reports.c.cid,
     USAGE: _open_models.c.name,
     TOKEN: projects.c.token,
 }

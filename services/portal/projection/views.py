@@ -17,7 +17,8 @@ from zarathustra.core import events
 from zarathustra.core.competition import Phase
 from zarathustra.core.offers import Offer
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import Need, ProjectStatus, SubmissionStatus
+from zarathustra.core.project import Need, ProjectStatus, RewardRule, SubmissionStatus
+from zarathustra.core.rewards import compute_score_to_beat
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Wei
 
 SCORED: Final = frozenset({Outcome.IMPROVED.name, Outcome.NOT_IMPROVED.name, Outcome.WORSE.name})
@@ -112,7 +113,9 @@ def build_project_response(
     if competition is not None:
         winner = champion if competition.phase == Phase.WON.name else None
         competition = replace(competition, best_claim=best_claim, winner=winner)
-    return replace(
+    rewards = stage.project.terms.rewards
+    total = int(stage.money.paid) + sum(map(int, stage.money.withheld.values()))
+    project = replace(
         stage.project,
         competition=competition,
         pool_left=money.pool,
@@ -122,14 +125,12 @@ def build_project_response(
         champion_score=None if champion is None else champion.challenger_score,
         champion_cid=None if champion is None else champion.parameters_cid,
         baseline_score=None if baseline is None else baseline.challenger_score,
-        score_to_beat=add(None if champion is None else champion.challenger_score, stage.project.terms.min_gain),
+        capped_total=str(total) if rewards.reward_rule is RewardRule.CAPPED else None,
         submission_count=submission_count,
     )
-
-
-def add(score: int | None, gain: int) -> int | None:
-    """Add a gain to a score that may be None."""
-    return None if score is None else score + gain
+    if project.champion_score is None:
+        return project
+    return replace(project, score_to_beat=compute_score_to_beat(rewards, project.ledger, project.champion_score))
 
 
 def build_offer(project: Project, block: BlockNumber | None) -> Offer:

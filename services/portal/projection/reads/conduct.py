@@ -12,12 +12,13 @@ from sqlalchemy import ColumnElement, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.history import read_events, read_rotated_keys
-from services.portal.projection.reads.fees import FEE_CLAIMS, estimate_unclaimed
+from services.portal.projection.reads.fees import FEE_CLAIMS, GetRelease, estimate_unclaimed
 from services.portal.projection.reads.queries import find_operator, read_units
 from services.portal.projection.reads.story import explain_code
 from services.portal.projection.tables import facts
 from services.portal.projection.views import to_time
 from services.portal.schemas import AbstentionCount, Conduct, Earning, LatenessCount, WorkingDay
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.events import ChainEvent, Credited, GovernanceFact
 from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
@@ -28,7 +29,9 @@ MAX_MESSAGES: Final = 1_000  # the page shows an operator's recent behaviour, no
 LIMITS: Final = (1, 5, 15, 60, 300)  # the upper limits of the histogram's buckets, in seconds
 
 
-async def read_conduct(connection: AsyncConnection, operator_id: bytes) -> Conduct:
+async def read_conduct(
+    connection: AsyncConnection, operator_id: bytes, get_release: GetRelease = lambda _project_id: NEWEST
+) -> Conduct:
     """Load an operator's track record. Raises Invalid(NOT_FOUND)."""
     operator = await find_operator(connection, operator_id)
     rotated = await read_rotated_keys(connection)
@@ -41,7 +44,9 @@ async def read_conduct(connection: AsyncConnection, operator_id: bytes) -> Condu
         lateness=build_latency_histogram(seconds for _day, seconds in votes),
         abstentions=await _count_abstentions(connection, is_theirs),
         earnings=await _add_token_units(connection, await _sum_earnings(connection, operator_id)),
-        unclaimed=await _add_token_units(connection, await estimate_unclaimed(connection, operator, names, governance)),
+        unclaimed=await _add_token_units(
+            connection, await estimate_unclaimed(connection, operator, names, governance, get_release)
+        ),
         days=list_days(votes),
     )
 

@@ -1,7 +1,7 @@
 """Estimates an operator's unclaimed fees, which the contract computes only when they are claimed."""
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 import msgspec
@@ -12,18 +12,23 @@ from services.portal.projection.history import read_events
 from services.portal.projection.tables import facts, projects
 from services.portal.projection.views import Dated, find_stakes
 from services.portal.schemas import Earning, Operator, Project
+from zarathustra.chain.contract_releases import Release
 from zarathustra.core import events
 from zarathustra.core.project import PROJECTS_OF_MARKET
-from zarathustra.core.types import SetVersion
+from zarathustra.core.types import ProjectId, SetVersion
 
 FEE_CLAIMS: Final = (events.FeesClaimed.__name__, events.FeesClaimedIn.__name__)
 MAX_VERDICTS: Final = 1_000  # only the latest verdicts count; operators claim more often than that
-# Percent of a fee, as `contracts/src/libraries/projects/Rewards.sol` splits it.
-PERFORMER, ATTESTERS, AGGREGATOR = 40, 50, 10
+
+GetRelease = Callable[[ProjectId], Release]
 
 
 async def estimate_unclaimed(
-    connection: AsyncConnection, operator: Operator, names: frozenset[bytes], governance: Iterable[Dated]
+    connection: AsyncConnection,
+    operator: Operator,
+    names: frozenset[bytes],
+    governance: Iterable[Dated],
+    get_release: GetRelease,
 ) -> tuple[Earning, ...]:
     """Estimate the fees that an operator can claim, by token. `names` are all signing addresses that it has used."""
     cursors = await _read_cursors(connection, names)
@@ -36,11 +41,15 @@ async def estimate_unclaimed(
             continue
         staked = stakes.get(version, {})
         token, fee = terms[project_id]
-        percent = PERFORMER * (verdict.performer in names) + AGGREGATOR * (verdict.aggregator in names)
-        sums[token] += fee * percent // 100
+        release = get_release(ProjectId(project_id))
+        if verdict.performer in names:
+            sums[token] += fee * release.performer_percent // 100
+        if verdict.aggregator in names:
+            sums[token] += fee * release.poster_percent // 100
         if verdict.bitmap >> operator.slot & 1 and staked:
             own = sum(stake for name, stake in staked.items() if name in names)
-            sums[token] += fee * ATTESTERS * own // (100 * sum(staked.values()))
+            attesters_percent = 100 - release.performer_percent - release.poster_percent
+            sums[token] += fee * attesters_percent * own // (100 * sum(staked.values()))
     return tuple(Earning(token, str(amount)) for token, amount in sorted(sums.items()) if amount)
 
 

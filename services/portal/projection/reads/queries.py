@@ -47,7 +47,9 @@ from services.portal.projection.tables import (
     NAMES,
     PREPROCESSING,
     PROBLEM,
+    STANDARD_ERROR,
     TOKEN,
+    baseline_reports,
     claims,
     facts,
     files,
@@ -81,6 +83,7 @@ from zarathustra.core.offers import Offer
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
+from zarathustra.core.rewards import compute_unpaid
 from zarathustra.core.types import BlockNumber
 from zarathustra.formats.measures import OWN_CODE, Ceilings, Measure
 from zarathustra.wire.codec import decode_as
@@ -266,6 +269,15 @@ async def read_confidence_bound(connection: AsyncConnection, submission: Submiss
     return msgspec.json.decode(document or b"null", type=int | None)
 
 
+async def read_baseline_error(connection: AsyncConnection, project_id: int) -> int | None:
+    """Return the standard error of the baseline's score in a project with a goal; None until its report is fetched."""
+    report = select(baseline_reports.c.cid).where(baseline_reports.c.project_id == project_id)
+    document = await connection.scalar(
+        select(files.c.document).where(files.c.kind == STANDARD_ERROR, files.c.cid.in_(report))
+    )
+    return msgspec.json.decode(document or b"null", type=int | None)
+
+
 async def list_champions(connection: AsyncConnection, project_id: int) -> Sequence[Submission]:
     """Return the baseline and every submission that became champion, in order, without those that were overturned."""
     query = select(submissions.c.document).where(submissions.c.project_id == project_id)
@@ -443,7 +455,8 @@ def _add_best_offer(project: Project, offer: Offer) -> Project:
         headroom = project.measure.find_headroom(project.champion_score, terms.min_gain)
         rule, rate = RewardRule[terms.reward_rule], int(terms.reward_rate)
         project = replace(project, has_reached_goal=project.measure.has_reached_goal(project.champion_score))
-        offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate)
+        unpaid = compute_unpaid(terms.rewards, project.ledger, project.champion_score + (headroom or 0))
+        offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate, unpaid=unpaid)
     return replace(
         project, obstacle=offer.obstacle, reward=str(offer.reward), winners=offer.winners, lacks_funds=offer.lacks_funds
     )

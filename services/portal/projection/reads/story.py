@@ -75,6 +75,7 @@ async def _explain_miss(connection: AsyncConnection, submission: Submission) -> 
         champion=submission.champion_score or 0,
         challenger=submission.challenger_score or 0,
         bound=submission.gain_lower_bound or 0,
+        min_gain=project.terms.min_gain,
     )
     return explain_outcome(Outcome.NOT_IMPROVED, miss=miss)
 

@@ -10,12 +10,13 @@ import pytest
 from sqlalchemy import delete, update
 
 from services.portal.projection.tables import files
-from tests.kit.goals import ETH, REWARDS, score, write_evaluator
+from tests.kit.goals import ETH, REWARDS, score, write_evaluator, write_report
 from tests.kit.portal.browser import list_errors, list_violations, open_tab
 from tests.kit.portal.market import MarketChain, enter, publish
 from tests.kit.portal.site import open_site
 from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import RewardRule
 from zarathustra.store.memory import MemoryStore
 
 OFFER = "loss 0.05000 → 0.02500 earns up to 0.104 ETH"
@@ -55,6 +56,27 @@ async def read(site, path):
     status, _, body = await site.ask(path)
     assert status == 200, path
     return body.decode().replace("\xa0", " ")
+
+
+async def test_pages_apply_the_cap_with_withheld_rewards_and_warn_of_noise(tmp_path):
+    chain, store = MarketChain(), MemoryStore()
+    terms = {**REWARDS, "pool": 2 * ETH, "reward_rule": RewardRule.CAPPED}
+    opening = with_losses(publish(1, evaluator_cid=await store.add(write_evaluator()), **terms), 0.8, 0.8)
+    report = await store.add(write_report([score(0.1)] * 31 + [score(22.5)]))
+    opening[1][0] = replace(opening[1][0], proof_of_task=report)
+    win = with_losses(enter(1, 1, Outcome.IMPROVED, 0), 2.2, 0.4, 1_680_000)
+    win[-1][-1] = events.RewardWithheld(1, 1, ETH // 4, 10**6)
+    chain.mine(*opening, *win, *with_losses(enter(1, 2, Outcome.NOT_IMPROVED, 0), 0.4, 0.3, 200_000))
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/projects/1/submissions/2", "already paid for that much progress")
+        await site.wait_for("/projects/1", "worth 13% of the reward")  # 0.7 / 0.8 × 0.149
+        page, project = await read(site, "/projects/1"), json.loads(await read(site, "/v1/projects/1"))
+        for path in ("/projects/1/rules", "/projects/1/brief.md"):
+            assert "Progress is paid only once" in await read(site, path)
+
+    assert "0.4000 → 0.2000 earns up to 0.0564 ETH" in page  # 0.1488 × ln 4 + 0.1 − 0.25
+    assert "needs loss 0.2879 or better" in page  # 0.8 × exp(−0.15 / 0.1488 − 0.014)
+    assert project["value_to_beat"] == pytest.approx(0.2879, abs=1e-4)
 
 
 async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):

@@ -105,7 +105,8 @@ class Dispatcher:
             case EngineRequest(architecture), _:
                 return encode_engine(parse_any_architecture(architecture).engine)
             case ScoringJob() as job, _ if is_python(job.evaluator):
-                return self._set_model_call_budget(self._load_for_python_evaluator(job), job.rounds)
+                self._loaded = self._load_for_python_evaluator(job)
+                return self._set_model_call_budget(self._loaded, job.rounds)
             case ScoringJob() as job, _:
                 return encode_run(self.score(job))
             case Load(job), _:

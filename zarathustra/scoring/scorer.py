@@ -323,6 +323,9 @@ class Scorer:
             except ENDED as error:
                 raise WorkerDied(0) from error
 
+        async def reset_budget() -> None:
+            raise_if_error_response(await worker.ask(range(1), max_bytes=max_slice_bytes(1, job.rounds)))
+
         code, is_bit_exact = self._get_evaluator_runner(declared), worker is self._worker
         link = process.link if declared.calls >= MANY_CALLS else None
         # A round's time includes the model's, and a large model may spend the round's share of the job's limit.
@@ -330,7 +333,14 @@ class Scorer:
         seconds = self._score_seconds * LARGE_TIMES / job.rounds if is_large else 0.0
         try:
             return await code.score(
-                job, declared, call_model, is_bit_exact=is_bit_exact, rounds=rounds, worker=link, model_seconds=seconds
+                job,
+                declared,
+                call_model,
+                is_bit_exact=is_bit_exact,
+                rounds=rounds,
+                worker=link,
+                model_seconds=seconds,
+                reset_budget=reset_budget if len(rounds) == job.rounds else None,
             )
         except WorkerDied as death:  # the thread that forwards the calls cannot wait for the signal
             raise WorkerDied(await process.wait_for_signal()) from death

@@ -48,12 +48,13 @@ MODEL_REASONS = frozenset(
 CODE_REASONS = frozenset(
     {Reason.EVALUATOR_ERROR, Reason.BAD_SCORE, Reason.BAD_SHAPE, Reason.UNSTABLE, Reason.MEMORY, Reason.CRASH}
 )
-# Memory depends on the machine, and the sample budget on how the rounds are sliced.
+# Memory depends on the machine, and a slice's sample budget on how the rounds are sliced.
 UNSKIPPABLE_REASONS = frozenset({Reason.MEMORY, Reason.TOO_EXPENSIVE})
 
 ENDED = (OSError, asyncio.IncompleteReadError)  # raised by a link once its child has exited; see `conclude`
 
 CallModel = Callable[[bytes], Awaitable[bytes]]  # CALL in, OUTPUT or REFUSAL out; raises no OSError
+ResetBudget = Callable[[], Awaitable[object]]  # replaces the worker's budget of samples by that of one round
 
 
 class OwnerCode:
@@ -107,29 +108,40 @@ class OwnerCode:
         rounds: range | None = None,
         worker: Link | None = None,
         model_seconds: float = 0.0,
+        reset_budget: ResetBudget | None = None,
     ) -> ModelRun:
         """Score a model by running the owner's Python evaluator for each of `rounds` (default: all).
+
+        With `reset_budget`, a champion's round that exceeds its calls or samples is skipped like other failures. It may
+        have used up the samples that all rounds share, so each later round gets its own. Pass this only when scoring
+        all rounds, or the result would depend on the slices.
 
         Raises Invalid with the reason if a round fails, Invalid(UNSTABLE) if the stability check fails, and Retry if
         this machine cannot finish a round.
         """
         results: list[Round] = []
         failures: list[Invalid] = []
+        overrun: Invalid | None = None
+        unskippable = UNSKIPPABLE_REASONS - {Reason.TOO_EXPENSIVE} if reset_budget else UNSKIPPABLE_REASONS
         shift = 0
         for number in rounds or range(scoring.rounds):
             job = build_round_job(scoring, declared, number, is_bit_exact=is_bit_exact)
+            if overrun and reset_budget:
+                await reset_budget()
             try:
                 official, noisy = await self.run_round(job, call_model, worker=worker, model_seconds=model_seconds)
             except Invalid as error:
-                if not scoring.skips_failed_rounds or error.reason in UNSKIPPABLE_REASONS:
+                if not scoring.skips_failed_rounds or error.reason in unskippable:
                     raise
+                if error.reason is Reason.TOO_EXPENSIVE:
+                    overrun = error
                 failures.append(error)
                 results.append(build_failed_round(declared.samples if declared.loss_range else 0))
             else:
                 results.append(official)
                 shift += abs(official.score - noisy)
         if len(failures) == len(results):
-            raise failures[0]
+            raise overrun or failures[0]  # any other reason would blame the owner, and suspend the project
         validate_stability(shift, len(results))
         if not is_bit_exact or declared.loss_range is None:
             return join_rounds(results, declared.samples)

@@ -75,7 +75,10 @@ async def score_unsandboxed(job: ScoringJob) -> ModelRun:
     async def call_model(message: bytes) -> bytes:
         return dispatcher.answer(io.BytesIO(b"".join(encode_call(message))).read)
 
-    return await _TrustedCode().score(job, declared, call_model, is_bit_exact=True)
+    async def reset_budget() -> None:
+        dispatcher.answer(io.BytesIO(b"".join(encode_worker_request(range(1)))).read)
+
+    return await _TrustedCode().score(job, declared, call_model, is_bit_exact=True, reset_budget=reset_budget)
 
 
 class _TrustedCode(OwnerCode):

@@ -137,7 +137,7 @@ def submit(
     In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the champion
     has changed since you pulled the project, it first checks that the entry would keep its bond. An entry that cannot
     beat a new champion at its turn is forfeited for one fee and stays private. Once the bond is paid, the command
-    retries through outages until the reveal deadline.
+    retries through outages until the reveal deadline. If the queue is full, --wait also waits for a free slot.
 
     If the command is interrupted, run it again or run `submission resume`. Neither pays twice. If you lose the machine,
     run it on another one, with the same key and file.
@@ -163,7 +163,14 @@ def submit(
             entry.require_defaults(ProjectId(project_id))
             tell = partial(print_commit_progress, steps)
             entered = await enter(
-                client, tickets, ProjectId(project_id), content, tell, notify=notify, force=parameters.force
+                client,
+                tickets,
+                ProjectId(project_id),
+                content,
+                tell,
+                notify=notify,
+                force=parameters.force,
+                queue_seconds=wait or 0,
             )
             is_final = await follow_submission(client, entered, steps, wait, max_extensions)
             steps.finish()

@@ -24,8 +24,9 @@ from zarathustra.runtime.network_file import LEGACY_ENGINES
 from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
 
 # The values of --metric, and their names in an evaluator.
-METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model} | {
-    metrics.MEAN_ACCURACY: "accuracy"
+METRICS: Final = {
+    **{one.option: one.name for one in metrics.METRICS.values() if one.is_regression or one.is_classification},
+    metrics.MEAN_ACCURACY: "accuracy",
 }
 METRIC_LIST: Final = ", ".join(metrics.abbreviate_metrics(METRICS))
 BASELINES: Final = ("best", "linear")
@@ -73,6 +74,9 @@ class Options:
 
     With `is_invited`, entrants need a join code, and `entries` of their models count. Without a `prize`, that is a
     class, which pays nothing. `secrets` are random by default. `gas` is the network's gas price, if known.
+
+    `has_module` means that entries are weights for the owner's torch module. With `is_proven`, the `prize` is paid for
+    the proven gain.
     """
 
     deadline: int
@@ -111,6 +115,8 @@ class Options:
     secrets: Secrets | None = None
     progress: Progress = lambda _step: None
     gas: GasQuote | None = None
+    has_module: bool = False
+    is_proven: bool = False
 
     def __post_init__(self) -> None:
         rules = (
@@ -131,7 +137,7 @@ class Options:
                 self.prize is not None or (self.guaranteed, self.full_gain) == (GUARANTEED, FULL_GAIN),
                 "--guaranteed and --full-gain need a --prize",
             ),
-            (self.takes_predictions or not self.links, "--link needs --predictions"),
+            (self.takes_predictions or self.has_module or not self.links, "--link needs --predictions"),
             (
                 not (self.is_predictions and (self.tokenizer or self.image_size or self.baseline != "best")),
                 "--predictions trains no model: leave out --tokenizer, --image-size and --baseline",
@@ -165,12 +171,12 @@ class Options:
     @property
     def is_plain_gain(self) -> bool:
         """Whether entries are compared by their scores, and not by their proven gains."""
-        return self.prize is not None or self.is_invited
+        return self.has_leaderboard and not self.is_proven
 
     @property
     def has_leaderboard(self) -> bool:
-        """Whether to set rows aside for a public leaderboard. A ranking by score says little about proven gains."""
-        return self.is_plain_gain
+        """Whether to set rows aside for a public leaderboard."""
+        return self.prize is not None or self.is_invited
 
     @property
     def is_class(self) -> bool:

@@ -20,6 +20,14 @@ from zarathustra.formats.work import count_max_rows
 from zarathustra.store.unixfs import compute_cid
 
 
+@dataclass(frozen=True)
+class LeaderboardRows:
+    """The rows of a public leaderboard under the owner's column names. `targets` is one of the `tensors`."""
+
+    tensors: Mapping[str, Array]
+    targets: Array
+
+
 @dataclass(frozen=True, kw_only=True)
 class Parts:
     """The files of a competition that are built differently for each kind of data, such as model and test set."""
@@ -28,15 +36,15 @@ class Parts:
     baseline: bytes
     evaluator: Mapping[str, Any]
     metadata: bytes
-    preprocessing: Preprocessing
+    preprocessing: Preprocessing | None
     training: DataFile
     test_set: DataFile
     validation: Validation
     notes: Mapping[str, str]
     warnings: Sequence[str] = ()
     base: bytes = b""
-    leaderboard: Encoded | None = None  # the rows of the public leaderboard, with their labels
-    attachments: Mapping[str, bytes] = field(default_factory=dict)  # the files that `preprocessing` names
+    leaderboard: Encoded | LeaderboardRows | None = None  # the rows of the public leaderboard, with their labels
+    attachments: Mapping[str, bytes] = field(default_factory=dict)  # named by `preprocessing`, or a module's source
     split_lines: Split | None = None  # the line numbers in the host's table, if we chose its split or some ids
 
 

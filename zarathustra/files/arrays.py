@@ -19,6 +19,8 @@ from zarathustra.formats.tensor_file import LENGTH_BYTES, find_shapes, read_tens
 
 PARAMETERS: Final = (np.dtype(np.float32),)
 DATA: Final = tuple(map(np.dtype, (np.float32, np.float16, np.uint8, np.int64)))  # see `formats.evaluators.data_set`
+# Operators read these too. Other data sets are widened, because a Python evaluator's arithmetic depends on the type.
+COMPACT_DATA: Final = (*DATA, np.dtype(np.uint16), np.dtype(np.int32))
 ADVICE: Final = "`zarathustra project init --data` makes one from a table"
 _UPPER_HALF: Final = np.dtype([("upper_half", "<u2")])  # bfloat16, which NumPy lacks, is the upper half of a float32
 DTYPES: Final = MappingProxyType(
@@ -67,7 +69,7 @@ def encode_data_set(arrays: Mapping[str, Any]) -> bytes:
         raise Invalid(Reason.BAD_DATA, error.message, **error.details) from error
 
 
-def normalise_data_set(content: bytes) -> bytes:
+def normalise_data_set(content: bytes, *, is_compact: bool = False) -> bytes:
     """Cast a data set file to the dtypes that operators accept. A file that has them is returned unchanged.
 
     Raises Invalid(BAD_DATA) if the file is not safetensors, and Invalid if an array cannot be cast without loss.
@@ -75,7 +77,8 @@ def normalise_data_set(content: bytes) -> bytes:
     if not is_safetensors(content):
         raise Invalid(Reason.BAD_DATA, f"found {describe_content(content)}, expected a safetensors file; {ADVICE}")
     arrays = decode_arrays(content)
-    return content if all(values.dtype in DATA for values in arrays.values()) else encode_data_set(arrays)
+    kept = COMPACT_DATA if is_compact else DATA
+    return content if all(values.dtype in kept for values in arrays.values()) else encode_data_set(arrays)
 
 
 def encode_arrays(arrays: Mapping[str, Any], dtypes: tuple[np.dtype[Any], ...]) -> bytes:

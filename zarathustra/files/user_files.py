@@ -42,7 +42,7 @@ def read_parameters(path: Path) -> bytes:
     return encode_model(path)
 
 
-def read_data_set(path: Path) -> bytes:
+def read_data_set(path: Path, *, is_compact: bool = False) -> bytes:
     """Read a safetensors data set, and cast it to the dtypes that operators accept.
 
     Raises Invalid if the file is unreadable, too large or malformed, or cannot be cast without loss.
@@ -51,7 +51,7 @@ def read_data_set(path: Path) -> bytes:
 
     content = read_file(path, max_bytes=MAX_DATA_BYTES)
     try:
-        return normalise_data_set(content)
+        return normalise_data_set(content, is_compact=is_compact)
     except Invalid as error:
         raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
 

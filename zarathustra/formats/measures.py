@@ -82,6 +82,11 @@ class Measure:
         return PREDICTIONS if self.is_predictions else MODEL
 
     @property
+    def is_own_loss(self) -> bool:
+        """Whether the model's graph takes the labels too, and ends in the owner's loss."""
+        return self.metric in METRICS and METRICS[self.metric].is_own_loss
+
+    @property
     def unit_power(self) -> int:
         """The power of the target's unit in which the metric is measured; 0 if it has no unit."""
         return TARGET_POWERS.get(self.metric, 0)
@@ -136,7 +141,7 @@ class Measure:
 
     def format_rounded(self, score: int, step: int) -> str:
         """Format a score that was rounded to `step` millionths, with the metric's name, such as "RMSE 23,400"."""
-        return f"{self.name} {format_number(self.to_value(score), self.to_value(step))}"
+        return f"{self.name} {format_number(self.to_value(score), self.to_value(step) - self.offset)}"
 
     def format_goal(self) -> str:
         """Format the goal with the metric's name, such as "loss 0.001000"; empty if there is no goal."""
@@ -265,7 +270,7 @@ def build_measure(evaluator: Evaluator, preprocessing: Preprocessing | None, out
         return Measure("several outputs", "sum", words, 0, evaluator.samples, cid, rows, name="loss", factor=-1.0)
     goal = evaluator.goals[0]
     metric, holdout = goal.definition, evaluator.holdout
-    name, words = (metric.label, metric.description) if goal.unit == 1 else IN_BITS
+    name, words = IN_BITS if metric.is_language_model and goal.unit != 1 else (metric.label, metric.description)
     if evaluator.weight is not None:
         name, words = f"weighted {name}", f"{words}, with a weight for each row"
     if goal.target_count > 1 and not metric.joins_targets:
@@ -275,13 +280,16 @@ def build_measure(evaluator: Evaluator, preprocessing: Preprocessing | None, out
         positive = repr(target.classes[goal.positive_class]) if target.classes else f"class {goal.positive_class}"
         words += f"; the positive class is {positive}"
     measure = Measure(metric.task.value, metric.name, words, metric.best_score, evaluator.samples, cid, rows, name)
-    return replace(
+    measure = replace(
         measure,
         factor=1.0 if metric.is_higher_better else -1.0,
         test_rows=holdout.rows if holdout else None,
         is_plain_gain=holdout is not None and holdout.is_plain_gain,
         is_predictions=isinstance(preprocessing, PredictionFiles),
-    ).in_target_unit(target.scale * output_scale)
+    )
+    if own := goal.own_scale:
+        return replace(measure, name=own.name, factor=-1 / own.scale, offset=own.best, is_best_assumed=True)
+    return measure.in_target_unit(target.scale * output_scale * goal.target_scale)
 
 
 def describe_test_data(measure: Measure, *, is_gated: bool = False, may_stay_hidden: bool = False) -> str:

@@ -3,7 +3,9 @@
 These features are opt-in because operators on older software versions do not support them.
 """
 
+import re
 from contextlib import suppress
+from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -11,7 +13,9 @@ from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMA
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.versions import find_later_format, find_opt_in_format
+from zarathustra.formats.versions import OPT_IN_FORMATS, find_later_format, find_opt_in_format
+
+_VERSION: Final = re.compile("[1-9][0-9]{0,3}")
 
 
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
@@ -35,13 +39,29 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     return names
 
 
-def require_known_format(evaluator: bytes) -> None:
-    """Raise Retry(BAD_FORMAT) if a Python evaluator declares a later release's format, so that operators abstain.
+def require_known_format(evaluator: bytes, architecture: bytes = b"") -> None:
+    """Raise Retry(BAD_FORMAT) if one of the owner's files declares a later release's format, so that operators abstain.
 
     Calling the file invalid instead would let a quorum that has not upgraded yet end a sound project.
     """
-    if name := find_later_format(evaluator):
+    name = (
+        find_later_format(evaluator)
+        or _find_later_json_format(evaluator, "evaluator")
+        or _find_later_json_format(architecture, "architecture")
+    )
+    if name:
         raise Retry(Reason.BAD_FORMAT, f"{name} needs a newer release of Zarathustra")
+
+
+def _find_later_json_format(raw: bytes, kind: str) -> str:
+    """Return a JSON file's format if it is an unknown version of this kind of file, and else ""."""
+    with suppress(Invalid):
+        name = str(parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES).get("format"))
+        declared_kind, _, version = name.partition("/")
+        is_known = version == "1" or name in OPT_IN_FORMATS
+        if declared_kind == kind and _VERSION.fullmatch(version) and not is_known:
+            return name
+    return ""
 
 
 def list_open_formats(architecture: bytes) -> list[str]:

@@ -16,6 +16,8 @@ more metrics, and smaller test sets.
 
 `evaluator/7` is a Python evaluator of a project with a goal. It imports EVALUATOR_7 in the same way, and is judged by
 `core.statistics.worst_half`, which has no significance level.
+
+`evaluator/8` is JSON again. It extends `evaluator/6` for competitions on the owner's module and loss.
 """
 
 import re
@@ -38,20 +40,23 @@ EVALUATOR_4: Final = "evaluator/4"
 EVALUATOR_5: Final = "evaluator/5"
 EVALUATOR_6: Final = "evaluator/6"
 EVALUATOR_7: Final = "evaluator/7"
+EVALUATOR_8: Final = "evaluator/8"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_JSON_FORMATS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
+_EARLY_JSON_FORMATS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6)
+OPT_IN_JSON_FORMATS: Final = (*_EARLY_JSON_FORMATS, EVALUATOR_8)
 OPT_IN_EVALUATORS: Final = (*OPT_IN_JSON_FORMATS, EVALUATOR_7)
 # The formats up to release 0.7.0. If a service or its evaluator lacks any other, the operator gives no verdict.
-EARLY_FORMATS: Final = (*OPT_IN_JSON_FORMATS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)  # `float32` covers both sizes
+EARLY_FORMATS: Final = (*_EARLY_JSON_FORMATS, FLOAT32, *OPEN_FORMATS, ARCHITECTURE_4)  # `float32` covers both sizes
 # In the order of their releases, so that an upgraded network has the same list as a new one.
-OPT_IN_FORMATS: Final = (*EARLY_FORMATS, EVALUATOR_7, ARCHITECTURE_5)
+OPT_IN_FORMATS: Final = (*EARLY_FORMATS, EVALUATOR_7, ARCHITECTURE_5, EVALUATOR_8)
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_JSON_FORMATS)
 # What an owner can do on a network that has not enabled a format, as the end of a message.
 ALTERNATIVES: Final = {
     EVALUATOR_5: " (--metric mean-accuracy scores each tag on its own, and does not need it)",
     EVALUATOR_6: " (for the newest metrics, or fewer than 500 hidden rows)",
     EVALUATOR_7: " (for a project with a goal)",
+    EVALUATOR_8: " (for your own loss, or for errors that are far from 1)",
 }
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"
@@ -95,7 +100,7 @@ def find_declared_format(evaluator: bytes) -> str:
 def find_later_format(evaluator: bytes) -> str:
     """Return the format that a Python evaluator declares if only a later release knows it, or else ""."""
     name = find_declared_format(evaluator)
-    return "" if name in OPT_IN_EVALUATORS else name
+    return "" if name in (EVALUATOR_3, EVALUATOR_7) else name
 
 
 def has_goal(evaluator: bytes) -> bool:
@@ -106,7 +111,9 @@ def has_goal(evaluator: bytes) -> bool:
 def is_competition(document: Mapping[str, object]) -> bool:
     """Return whether a JSON evaluator's format is one for a hidden test set."""
     name = document.get("format")
-    return name in (EVALUATOR_2, EVALUATOR_5, EVALUATOR_6) or (name == EVALUATOR_4 and "holdout" in document)
+    if name == EVALUATOR_4:
+        return "holdout" in document
+    return name in (EVALUATOR_2, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8)
 
 
 def get_version(document: Mapping[str, object]) -> int:

@@ -126,8 +126,7 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
     if {item.id for item in architecture.inputs} != set(changes) | set(evaluator.generators):
         raise Invalid(Reason.BAD_EVALUATOR, "generators and the architecture's inputs differ")
     _validate_outputs(architecture, {goal.output for goal in evaluator.goals})
-    if evaluator.requires_causality and evaluator.goals[0].definition.is_language_model:
-        validate_causality(architecture)
+    _validate_hidden_targets(architecture, evaluator)
     for item in architecture.inputs:
         if item.is_integer and changes.get(item.id):
             raise Invalid(Reason.BAD_EVALUATOR, "an int64 input cannot be augmented", input=item.id)
@@ -144,6 +143,15 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
     else:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs rounds = {BLOCKS}", rounds=rounds)
     validate_budget(architecture, effort)
+
+
+def _validate_hidden_targets(architecture: AnyArchitecture, evaluator: Evaluator) -> None:
+    """Raise Invalid if the targets are among the inputs, and the architecture would let a model read them."""
+    metric = evaluator.goals[0].definition
+    if evaluator.requires_causality and metric.is_language_model:
+        validate_causality(architecture)
+    if metric.is_own_loss and isinstance(architecture, OpenArchitecture):
+        raise Invalid(Reason.BAD_EVALUATOR, "the metric mean needs a fixed architecture: a model could report any loss")
 
 
 def validate_public_rows(architecture: AnyArchitecture) -> None:

@@ -174,7 +174,7 @@ class Assessor:
         The contents are not kept, because many tasks may be waiting for memory.
         """
         architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
-        require_known_format(evaluator)
+        require_known_format(evaluator, architecture)
         base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
         max_bytes, max_base_bytes, has_exact_engine = _read_architecture_limits(architecture)
         parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # the same file for a baseline

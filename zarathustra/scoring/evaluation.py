@@ -37,7 +37,7 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
     and INVALID if only the challenger fails. Retry errors propagate, because they say nothing about either model. If
     the failure cannot be attributed, this raises Retry(CRASH), and the evaluation task ends as UNFINISHED.
     """
-    require_known_format(request.evaluator)
+    require_known_format(request.evaluator, request.architecture)
     champion_job, challenger_job = build_jobs(request)
     try:
         champion = await score(champion_job)

@@ -89,7 +89,7 @@ class RowScorer:
         weights = np.ones(len(rows.measured)) if rows.weights is None else rows.weights
         with np.errstate(over="ignore", invalid="ignore"):
             losses = rows.measured[:, 0] * weights
-        if not (losses <= MAX_SUMMABLE_LOSS).all():
+        if not (np.abs(losses) <= MAX_SUMMABLE_LOSS).all():
             return None
         means = [loss / weight for loss, weight in zip(rows.add_up(losses), rows.add_up(weights), strict=True)]
         if self.metric.divides_by_variance:

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from zarathustra.core.competition import compute_payout
 from zarathustra.core.types import Micro
-from zarathustra.formats.measures import Measure, format_number
+from zarathustra.formats.measures import ONE, Measure, format_number
 
 STEPS: Final = 4  # between the smallest prize and the whole prize
 SHOWN_DIGITS: Final = 4  # of a computed amount, which would otherwise have up to 18 decimals
@@ -111,7 +111,7 @@ class Prize:
 
     def format_score(self, score: int) -> str:
         """Format a score in the metric's unit, and say if it is an estimate."""
-        value, margin = self.measure.to_value(score), abs(self.measure.to_value(self.min_gain))
+        value, margin = self.measure.to_value(score), abs(self.measure.factor) * self.min_gain / ONE
         text = format_number(value)
         if self.min_gain > ANY_GAIN and score == self.winning_score:  # four digits could round the margin away
             text = max(text, f"{value:,.{max(0, -floor(log10(margin)))}f}", key=len)

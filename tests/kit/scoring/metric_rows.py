@@ -10,7 +10,11 @@ from zarathustra.formats.metrics import METRICS, Metric
 from zarathustra.scoring.holdout import compute_pseudo_values
 
 ROWS = 517  # blocks of 16 and of 17 rows
-TABLE_METRICS = [name for name, metric in METRICS.items() if not metric.is_language_model and metric.top_k in (0, 3)]
+TABLE_METRICS = [
+    name
+    for name, metric in METRICS.items()
+    if (metric.is_regression or metric.is_classification) and metric.top_k in (0, 3)
+]
 
 
 @dataclass(frozen=True)

@@ -43,6 +43,7 @@ from zarathustra.files.state_dicts import to_real_array
 from zarathustra.formats.architecture import (
     MAX_INPUTS,
     MAX_MODULE_NODES,
+    MODULE_FORMATS,
     MODULE_OPERATIONS,
     Input,
     parse_architecture,
@@ -60,18 +61,24 @@ class ConvertedModule(NamedTuple):
     base: bytes
 
 
-def convert_module(module: nn.Module, example: object, notes: Mapping[str, str] | None = None) -> ConvertedModule:
+def convert_module(
+    module: nn.Module,
+    example: object,
+    notes: Mapping[str, str] | None = None,
+    *,
+    formats: Sequence[str] = MODULE_FORMATS,
+) -> ConvertedModule:
     """Convert a torch module in evaluation mode, and verify the result against it. The module is not changed.
 
     `example` is a batch, as a tensor or a NumPy array, or a tuple with a batch for each argument of `forward`. Raises
     Invalid if operators cannot compute the module. For an unsupported call, the message quotes its line. `notes` go
-    into the base's metadata.
+    into the base's metadata. The result has the first of `formats` that can hold it.
     """
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         torch.default_generator.manual_seed(0)
         own = _prepare(module)
         batch = build_test_batch(own, _read_example(example, own))
-        raw, base = encode_module(_trace_module(own, batch, notes or {}))
+        raw, base = encode_module(_trace_module(own, batch, notes or {}), formats)
         architecture = parse_architecture(raw)
         verify(own, batch, architecture, base)
     return ConvertedModule(raw, encode_own_weights(own, architecture), base)

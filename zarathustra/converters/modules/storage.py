@@ -1,7 +1,7 @@
 """Encodes a traced module in the oldest format and for the smallest engine that can hold it."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import product
 from string import ascii_letters, digits
@@ -71,9 +71,9 @@ def require_size(module: nn.Module) -> None:
     _require_base_size(4 * trainable + frozen_bytes, MAX_ARTEFACT_BYTES)
 
 
-def encode_module(traced: TracedModule) -> tuple[bytes, bytes]:
+def encode_module(traced: TracedModule, formats: Sequence[str] = MODULE_FORMATS) -> tuple[bytes, bytes]:
     """Return the architecture and the base. Fewer networks have the newer format, and fewer the large engine."""
-    for name, engine in product(MODULE_FORMATS, (FLOAT32, FLOAT32_LARGE)):
+    for name, engine in product(formats, (FLOAT32, FLOAT32_LARGE)):
         try:
             return _encode(_shorten_ids(traced) if name == ARCHITECTURE_5 else traced, name, engine)
         except Invalid as error:

@@ -26,7 +26,13 @@ def prepare_target(metric: Metric, target: Array, weights: Array | None) -> tupl
         case Objective.BALANCED_LOG_LOSS:
             totals = np.bincount(target, weights)
             factors = 1 / np.where(totals > 0, totals, 1)[target]
-        case Objective.SQUARED_ERROR | Objective.ABSOLUTE_ERROR | Objective.LOG_LOSS | Objective.NEXT_TOKEN:
+        case (
+            Objective.SQUARED_ERROR
+            | Objective.ABSOLUTE_ERROR
+            | Objective.LOG_LOSS
+            | Objective.NEXT_TOKEN
+            | Objective.OWN_LOSS
+        ):
             pass
         case _:
             assert_never(objective)

@@ -32,6 +32,7 @@ class Validation:
     baseline: str
     remark: str = ""
     warnings: Sequence[str] = ()
+    is_on_test_set: bool = False  # an owner's module knows the public rows, and has no rivals
 
 
 def score_outputs(

@@ -29,7 +29,7 @@ from zarathustra.formats.engines import get_engine_or_cpu
 from zarathustra.formats.evaluators.data_set import DataSet, Drawn, parse_data_set
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
-from zarathustra.formats.evaluators.goals import Goal, Vocabulary, parse_goals
+from zarathustra.formats.evaluators.goals import MEAN, Goal, Vocabulary, parse_goals
 from zarathustra.formats.evaluators.holdout import BLOCKS, PROVEN, Holdout, parse_holdout, split_blocks
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer, parse_number, parse_positive
 from zarathustra.formats.evaluators.random_stream import Random, RandomStream
@@ -201,10 +201,8 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     Entrants compute their own scores, which operators must reproduce. Random inputs and engines whose results depend on
     the machine are therefore rejected.
     """
-    required = ("format", "data", "holdout", "inputs", "target", "metric")
     version = get_version(document)
-    optional = ("bytes_per_token", *(COMPETITION_OPTIONS if version >= 4 else ()))
-    validate_keys(document, "evaluator", required=required, optional=optional)
+    _validate_holdout_keys(document, version)
     if not get_engine_or_cpu(engine).is_bit_exact:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs the engine {EXACT}", engine=engine)
     inputs = expect_object(document["inputs"], "inputs")
@@ -227,6 +225,20 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
         weight=_parse_weight(document["weight"], data) if "weight" in document else None,
         requires_causality=version >= 4,
     )
+
+
+def _validate_holdout_keys(document: dict[str, object], version: int) -> None:
+    shared = ("format", "data", "holdout", "inputs")
+    if version >= 8 and document.get("metric") == MEAN:
+        required = (*shared, "metric", "name", "best", "scale")
+        validate_keys(document, "evaluator", required=required, optional=("gain", "weight"))
+        return
+    optional: tuple[str, ...] = ("bytes_per_token",)
+    if version >= 4:
+        optional += COMPETITION_OPTIONS
+    if version >= 8:
+        optional += ("target_scale",)
+    validate_keys(document, "evaluator", required=(*shared, "target", "metric"), optional=optional)
 
 
 def _parse_weight(value: object, data: DataSet) -> str:

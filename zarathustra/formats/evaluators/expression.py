@@ -74,6 +74,11 @@ def parse_expression(text: str, functions: Mapping[str, Function] = TARGET_FUNCT
     return Expression(frozenset(parser.names), parser.operations, evaluate)
 
 
+def build_constant(value: float) -> Expression:
+    """Return the expression that has this value for every sample."""
+    return Expression(frozenset(), 0, lambda _: np.full((1, 1), value))
+
+
 def _tokenize(text: str) -> list[tuple[str, str]]:
     """Split an arithmetic expression into lexical tokens, and return each as (kind, text)."""
     tokens: list[tuple[str, str]] = []

@@ -25,9 +25,10 @@ from zarathustra.core.reasons import Reason
 from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.architecture import MAX_OUTPUTS
 from zarathustra.formats.evaluators.elementwise import Function
-from zarathustra.formats.evaluators.expression import Expression, parse_expression
-from zarathustra.formats.evaluators.numbers import parse_integer, parse_positive
+from zarathustra.formats.evaluators.expression import Expression, build_constant, parse_expression
+from zarathustra.formats.evaluators.numbers import parse_integer, parse_number, parse_positive
 from zarathustra.formats.metrics import METRICS, Metric, abbreviate_metrics, list_metrics
+from zarathustra.formats.score_scale import MAX_SCALE, ScoreScale
 from zarathustra.formats.strict_json import expect_object, validate_keys
 
 METRIC_NAMES = list_metrics(1)
@@ -39,6 +40,8 @@ MAX_LOSS = 1000.0  # no score is beyond ±1000
 MAX_TARGETS = 256
 NEXT_TOKEN = "next_token"  # noqa: S105  (no password)
 MAX_TOKEN_BYTES = 1000
+MEAN = "mean"  # the metric of a graph that ends in the owner's loss
+MIN_TARGET_SCALE = 1e-12  # the engine rounds smaller magnitudes to 0
 
 
 @dataclass(frozen=True)
@@ -54,6 +57,8 @@ class Goal:
     difference_range: float | None = None  # two models' loss difference on a sample is clipped to this
     positive_class: int = 1  # of two classes
     target_count: int = 1  # if it is more than 1, each column is scored as its own target, and the scores are averaged
+    target_scale: float = 1.0  # errors are measured in multiples of this, which `unit` includes
+    own_scale: ScoreScale | None = None  # of the metric `mean`
 
     @property
     def definition(self) -> Metric:
@@ -95,6 +100,8 @@ def _parse_single_goal(document: dict[str, object], vocabulary: Vocabulary, metr
     """Parse the target and metric for an architecture with one output."""
     metric = _parse_metric(document["metric"], metrics)
     definition = METRICS[metric]
+    if definition.is_own_loss:
+        return _parse_own_loss(document)
     loss_range = _parse_loss_range(document, definition)
     unit, difference_range = 1.0, None
     if "bytes_per_token" in document:
@@ -107,8 +114,35 @@ def _parse_single_goal(document: dict[str, object], vocabulary: Vocabulary, metr
         difference_range = parse_positive(document["difference_range"], "difference_range", high=loss_range)
     target = _parse_target(document["target"], vocabulary)
     goal = Goal(target, metric, loss_range, unit=unit, difference_range=difference_range)
+    if "target_scale" in document:
+        scale = _parse_target_scale(document["target_scale"], definition)
+        goal = replace(scale_goal(goal, scale), target_scale=scale)
     positive_class, count = _parse_positive_class(document, definition), _parse_target_count(document, definition)
     return replace(goal, positive_class=positive_class, target_count=count)
+
+
+def _parse_own_loss(document: dict[str, object]) -> Goal:
+    """Parse the metric `mean`, whose score is −scale × (the mean of the output − best)."""
+    name, best, scale = document["name"], parse_number(document["best"], "best"), document["scale"]
+    if not isinstance(scale, int | float) or isinstance(scale, bool) or not 1 / MAX_SCALE < abs(scale) < MAX_SCALE:
+        raise Invalid(Reason.BAD_EVALUATOR, "scale must be a number whose magnitude is between 1e-30 and 1e30")
+    # Python versions disagree on which other characters are letters, and operators must agree on what is valid.
+    if not isinstance(name, str) or not name.isascii():
+        raise Invalid(Reason.BAD_EVALUATOR, "the metric's name must be a string of ASCII characters")
+    try:
+        own = ScoreScale(name, best, float(scale))
+    except Invalid as error:
+        raise Invalid(Reason.BAD_EVALUATOR, error.message) from error
+    return Goal(build_constant(best), MEAN, MAX_LOSS, unit=own.scale, own_scale=own)
+
+
+def _parse_target_scale(value: object, metric: Metric) -> float:
+    if not metric.unit_power:
+        raise Invalid(Reason.BAD_EVALUATOR, "target_scale is for metrics in the target's unit", metric=metric.name)
+    scale = parse_positive(value, "target_scale")
+    if scale < MIN_TARGET_SCALE:
+        raise Invalid(Reason.BAD_EVALUATOR, "target_scale is too small", limit=MIN_TARGET_SCALE)
+    return scale
 
 
 def _parse_positive_class(document: dict[str, object], metric: Metric) -> int:

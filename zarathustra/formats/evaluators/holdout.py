@@ -1,4 +1,4 @@
-"""`evaluator/2`, and `/4` to `/6`: the evaluator of a competition, which scores models on a hidden test set.
+"""`evaluator/2`, `/4` to `/6`, and `/8`: the evaluator of a competition, which scores models on a hidden test set.
 
 {"format": "evaluator/2",
  "data": {"cid": "bafk…", "rows": 7000, "labels": {"target": 1}},      the public training file, see `data_set`
@@ -16,6 +16,9 @@
 
 `evaluator/5` adds the metric `subset_accuracy`, for which a row is right only if all of its `targets` are.
 `evaluator/6` adds micro F1, MAP@k and three correlations. With a plain gain, it allows a smaller test set.
+`evaluator/8` adds `"target_scale": 64`, by which errors are divided, and a metric for a graph that ends in a loss:
+
+ "metric": "mean", "name": "Dice", "best": 1, "scale": -2        the score is −scale × (mean output − best)
 
 The digest in the hidden file's CID comes from the chain, where the project's gate contract supplies it. The codec
 depends on the file's size, so it can differ from the training file's. `evaluator` parses the whole document. This

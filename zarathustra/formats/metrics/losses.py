@@ -31,6 +31,13 @@ def compute_absolute_errors(outputs: Columns, targets: Columns) -> Columns:
     return mean_columns(np.abs(outputs - targets))
 
 
+def compute_differences(outputs: Columns, targets: Columns) -> Columns:
+    """Return by how much each row's only output exceeds its target. Unlike an error, this can be negative."""
+    if outputs.shape[1] != 1:
+        raise Invalid(Reason.BAD_SHAPE, "the metric mean needs one output for each row", output=outputs.shape)
+    return outputs[:, 0] - targets[:, 0]
+
+
 def compute_squared_log_errors(outputs: Columns, targets: Columns) -> Columns:
     """Return the squared errors of log(1 + value). A negative prediction counts as 0."""
     if (targets < 0).any():

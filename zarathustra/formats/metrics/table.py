@@ -26,6 +26,7 @@ class Task(StrEnum):
     REGRESSION = "regression"
     CLASSIFICATION = "classification"
     LANGUAGE_MODEL = "language model"
+    OWN_LOSS = "own loss"
 
 
 class Objective(StrEnum):
@@ -38,6 +39,7 @@ class Objective(StrEnum):
     LOG_LOSS = "log loss"
     BALANCED_LOG_LOSS = "log loss with balanced class weights"
     NEXT_TOKEN = "cross-entropy of the next token"  # noqa: S105  (no password)
+    OWN_LOSS = "the owner's loss"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -86,6 +88,11 @@ class Metric:
     @property
     def is_language_model(self) -> bool:
         return self.task is Task.LANGUAGE_MODEL
+
+    @property
+    def is_own_loss(self) -> bool:
+        """Whether the graph takes the labels too, and ends in the owner's loss."""
+        return self.task is Task.OWN_LOSS
 
     @property
     def best_score(self) -> int:
@@ -387,6 +394,16 @@ _TABLE: Final = (
             top_k=k,
         )
         for k in TOP_KS
+    ),
+    Metric(
+        name="mean",
+        option="mean",
+        label="loss",
+        description="the mean of the owner's own measure, which the model's graph computes for each row",
+        task=Task.OWN_LOSS,
+        objective=Objective.OWN_LOSS,
+        since=8,
+        loss=losses.compute_differences,
     ),
 )
 METRICS: Final[Mapping[str, Metric]] = MappingProxyType({metric.name: metric for metric in _TABLE})

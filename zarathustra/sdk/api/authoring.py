@@ -16,6 +16,7 @@ from zarathustra.sdk.accounts.profiles import load_profile
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions, list_class_names
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
@@ -127,7 +128,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     group: str | None = None,
     time_column: str | None = None,
     drop: Sequence[str] = (),
-    classes: bool = False,
+    classes: bool | Sequence[str] = False,
     baseline: str = "best",
     model: Any = None,
     fixed_architecture: bool = False,
@@ -141,16 +142,30 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     invited: bool = False,
     entries: int = 1,
     predictions: bool = False,
+    module: Any = None,
+    test: Any = None,
+    validation: Any = None,
+    loss: Callable[..., Any] | None = None,
+    call: Callable[..., Any] | str | None = None,
+    higher_is_better: bool | None = None,
+    best: float | None = None,
+    proven: bool | None = None,
+    description: str | None = None,
+    after: int | None = None,
 ) -> Draft:
     """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
 
     The hidden test set is written next to the folder. Keep it secret and back it up. You can edit the prize in the
     folder's `terms.toml` before you publish. Training the baseline needs the extra `data`.
 
+    With `module` and `test`, nothing is split or trained: your torch module is the baseline, and entrants submit better
+    weights for it. That needs the extra `torch` instead. The arguments after `module` apply only then.
+
     Args:
         folder: A new or empty folder.
         data: A pandas, Polars or Arrow table, a mapping of columns, or a path. The path is a table in any supported
-            format, a text file, or a folder with a subfolder of images or .txt files for each class.
+            format, a text file, or a folder with a subfolder of images or .txt files for each class. With a `module`,
+            the training rows: a dict of arrays, a torch or Hugging Face Dataset, or an .npz or .safetensors file.
         deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
             A time without a time zone is in UTC.
         target: The column to predict, or a list of numeric columns, whose scores are averaged. A table needs it.
@@ -172,24 +187,37 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
             gets whole groups.
         time_column: Hide the latest rows by this column. With a `solution`, the leaderboard gets the earliest.
         drop: Columns to leave out.
-        classes: Treat a numeric target as class labels.
+        classes: Treat a numeric target as class labels. With a `module`, the names of the classes in their order.
         baseline: "best" for the best model that is tried, or "linear".
         model: Your own fitted model, or its file, as the baseline. It must not have seen the hidden rows.
         fixed_architecture: Let entrants train only the weights of one small network.
         decimal: The decimal mark, "." or ",", if a CSV file is ambiguous.
         tokenizer: The path of a `tokenizer.json`, or a model's name on Hugging Face. By default, a tokenizer is trained
-            for sentences, and each byte of a text file is a token.
+            for sentences, and each byte of a text file is a token. With a `module`, the name that entrants are told.
         network: The network that the project must suit. By default that of the profile in use, if there is one.
         solution: A table of the test rows' ids and hidden labels, or its path. Entries are then files of predictions,
             `data` is a folder that is published as it is, and `model` is a table of your own predictions.
         id_column: The column of ids for prediction files, or several columns that identify a row together.
-        links: With a `solution`, the SHA-256 hashes of large data files that you host elsewhere, by their URL.
+        links: With a `solution` or a `module`, the SHA-256 hashes of large data files that you host elsewhere, by URL.
         image_size: The side in pixels to which a folder's images are resized. By default it is the largest from 64 to
             128 at which the test set fits.
         invited: Admit only entrants with a join code. Without a `prize`, this makes a class, which is only ranked.
         entries: How many entries count for each invited account: 1 or 2.
         predictions: Let entrants submit files of predictions instead of models. The table is published with all its
             columns, as a training file and a test file without the target.
+        module: The trained `torch.nn.Module` to beat. It gets every numeric column except `target`, `weight`, `group`
+            and `drop`, and needs a `metric` or a `loss`. The source of its class becomes public.
+        test: The rows to hide, in the form of `data`. They must be unpublished, and new to the module.
+        validation: Public rows that are new to the module, on which entrants compare their models with it.
+        loss: A torch function `loss(outputs, *targets)` that returns one number for each row. Its mean decides, and
+            `metric` is then only its name. Such a competition has no live leaderboard.
+        call: What to compute instead of `forward`: a method's name, or a torch function `call(module, *inputs)`.
+        higher_is_better: Whether `loss` returns scores instead of losses. By default, lower is better.
+        best: The value of `loss` for a perfect model. By default 0, for losses that are not negative.
+        proven: Whether only a statistically proven gain wins, as it does by default. Otherwise, luck can win.
+        description: The text on the competition's page.
+        after: The number of a finished competition. Its winner is loaded into `module`, its settings are the
+            defaults, and its rows are kept out of the test set.
 
     Returns:
         The validation scores, what the prize is likely to buy, and any warnings.
@@ -201,10 +229,20 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         rows = pandas.read_csv("diamonds.csv")
         print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d", prize="2 ETH"))
     """
-    if find_spec("sklearn") is None:
-        raise Invalid(Reason.BAD_SETTING, f"scikit-learn is not installed: {build_install_hint('data')}")
-    from zarathustra.sdk.competitions.creating.creation import init_competition  # needs the extra `data`
-
+    own = ModuleOptions(
+        module=module,
+        test=test,
+        validation=validation,
+        loss=loss,
+        call=call,
+        name=None if loss is None else metric,
+        higher_is_better=higher_is_better,
+        best=best,
+        classes=None if module is None else list_class_names(classes),
+        proven=proven,
+        description=description,
+        after=after,
+    )
     targets = [target] if isinstance(target, str) else list(target if target is not None else ())
     options = Options(
         deadline=parse_deadline(deadline, now=time.time()),
@@ -218,26 +256,36 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         weight=weight,
         group=group,
         time=time_column,
-        metric=metric,
+        metric=metric if loss is None else None,
+        has_module=module is not None,
         positive_class=None if positive_class is None else str(positive_class),
         baseline=baseline,
         model=Path(model) if isinstance(model, str) else model,
         is_fixed=fixed_architecture,
-        has_classes=classes,
+        has_classes=module is None and bool(classes),
         dropped=(drop,) if isinstance(drop, str) else tuple(drop),
         decimal=decimal,
         solution=Path(solution) if isinstance(solution, str | PathLike) else solution,
         id_column=id_column,
         links=[DataLink(url, digest.lower()) for url, digest in (links or {}).items()],
-        tokenizer=None if tokenizer is None else Path(tokenizer),
+        tokenizer=None if tokenizer is None else Path(getattr(tokenizer, "name_or_path", tokenizer)),
         image_size=image_size,
         is_invited=invited,
         entries=entries,
         is_predictions=predictions,
     )
     settings, connect = _find_network(network)
-    source = Path(data) if isinstance(data, str | PathLike) else data
-    draft = init_competition(Path(folder), source, run_sync(adapt_options(options, settings, connect)))
+    if module is not None:
+        from zarathustra.sdk.competitions.creating.modules.creation import create_module_competition  # needs torch
+
+        draft = run_sync(create_module_competition(Path(folder), data, own, options, settings, connect))
+    else:
+        if find_spec("sklearn") is None:
+            raise Invalid(Reason.BAD_SETTING, f"scikit-learn is not installed: {build_install_hint('data')}")
+        from zarathustra.sdk.competitions.creating.creation import init_competition  # needs the extra `data`
+
+        source = Path(data) if isinstance(data, str | PathLike) else data
+        draft = init_competition(Path(folder), source, run_sync(adapt_options(options, settings, connect)))
     return replace(draft, warnings=[*draft.warnings, *check_draft_support(Path(folder), draft, options, settings)])
 
 

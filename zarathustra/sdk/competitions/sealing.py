@@ -1,7 +1,7 @@
 """The secrets that keep a competition's public hashes and row order from revealing hidden labels."""
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -40,15 +40,17 @@ def load_secrets(folder: Path) -> Secrets:
     return found
 
 
-def seal_leaderboard(rows: Mapping[str, Array], salt: str) -> tuple[LeaderboardSplit, bytes, bytes]:
+def seal_leaderboard(
+    rows: Mapping[str, Array], salt: str, input_names: Sequence[str] = (INPUT,)
+) -> tuple[LeaderboardSplit, bytes, bytes]:
     """Return the metadata entry of the leaderboard's rows, the public file of inputs, and the salted file of labels.
 
     The salt decides the order. A row's position could otherwise tell where it stood in the owner's data, which may be
     sorted by its target.
     """
-    order = _derive_order(salt, len(rows[INPUT]))
+    order = _derive_order(salt, len(rows[input_names[0]]))
     shuffled = {name: values[order] for name, values in rows.items()}
-    inputs = encode_data_set({INPUT: shuffled.pop(INPUT)})
+    inputs = encode_data_set({name: shuffled.pop(name) for name in input_names})
     labels = add_metadata(encode_data_set(shuffled), {SALT: salt})
     return LeaderboardSplit(len(order), compute_cid(inputs), compute_cid(labels)), inputs, labels
 

@@ -2,12 +2,16 @@
 
 import ast
 import inspect
+import linecache
 import symtable
 import sys
 import warnings
+from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from textwrap import indent
+from types import FunctionType
 from typing import Any, Final
 
 import torch
@@ -50,6 +54,13 @@ def build_module(name: str, checkpoint: Path | None) -> tuple[torch.nn.Module, s
     return module, f"{file.source.rstrip()}\n\n\n# The project's model is {' '.join(expression.split())}\n"
 
 
+def load_function(module: str, expression: str) -> Any:
+    """Return the function that an expression names in the file of `FILE:Class`."""
+    file = read_own_file(Path(f"{module.partition('.py:')[0]}.py"))
+    with file.explaining_errors():
+        return eval(expression, file.execute())  # noqa: S307  (the user's own code)
+
+
 def _load_checkpoint(module: torch.nn.Module, path: Path) -> None:
     from safetensors.torch import load_file
 
@@ -81,24 +92,64 @@ def _load_submission(module: torch.nn.Module, path: Path) -> None:
         warnings.warn(f"{path.name} lacks {format_names(missing)}, so the module keeps its own values", stacklevel=2)
 
 
-def find_source(module: torch.nn.Module, call: object = None) -> str:
+def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapping[str, object] | None = None) -> str:
     """Return the definitions that the module's classes and the function `call` need, and a listing of its layers.
 
     The rest of their file stays private, because it may be a script with paths and passwords. A class from a library or
-    a notebook has only the listing.
+    a notebook has only the listing. Each of `functions` is defined under its key, even if it is a lambda.
     """
     classes: list[Any] = [type(part) for part in module.modules()]
     if inspect.isfunction(call):
         classes.append(call)
+    named = {name: function for name, function in (functions or {}).items() if function is not None}
+    helpers = [_get_definition(function) for function in named.values()]
+    classes += helpers
+    definitions = {name: _define_function(name, function) for name, function in named.items()}
     files = {kind: Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or "") for kind in classes}
     own = [path for kind, path in files.items() if path.is_file() and not _is_installed(kind.__module__, path)]
     listing = indent(f"The project's model has these layers:\n{module!r}\n", "# ")
-    published = dict.fromkeys(path for path in own if path in (own[0], files.get(call)))
-    sources = [
-        _extract_definitions(read_own_file(path), {kind.__name__ for kind in files if files[kind] == path})
-        for path in published
-    ]
-    return "\n\n\n".join([*sources, listing]).lstrip()
+    published = [path for path in own if path in (own[0], *map(files.get, [call, *helpers]))]
+    needed = {path: {kind.__name__ for kind in files if files[kind] == path} for path in published}
+    for helper, definition in zip(helpers, definitions.values(), strict=True):
+        if files[helper] in needed:
+            needed[files[helper]].update(*map(_list_global_names, ast.parse(definition).body))
+    sources = [_extract_definitions(read_own_file(path), names) for path, names in needed.items()]
+    return "\n\n\n".join([*sources, *filter(None, definitions.values()), listing]).lstrip()
+
+
+def _get_definition(function: object) -> Any:
+    """Return the function or class whose code a callable runs."""
+    inner = function.func if isinstance(function, partial) else function
+    return inner if inspect.isfunction(inner) else type(inner)
+
+
+def _define_function(name: str, function: object) -> str:
+    """Return the statements that bind a function to a name, or a comment if it has no source of its own."""
+    if isinstance(function, str) or inspect.ismethod(function):
+        return f"# `{name}` is the method {getattr(function, '__name__', function)}."
+    if not inspect.isfunction(function) or (node := _find_node(function)) is None:
+        return f"# `{name}` is computed by {_get_definition(function).__name__}. The architecture has its exact steps."
+    if isinstance(node, ast.Lambda):
+        return f"{name} = {ast.unparse(node)}"
+    path = Path(function.__code__.co_filename)
+    if _is_installed(function.__module__, path):
+        return f"from {function.__module__} import {node.name} as {name}"
+    is_extracted = node.col_offset == 0 and path.is_file() and function.__module__ in sys.modules
+    statements = [] if is_extracted else [ast.unparse(node)]
+    return "\n\n\n".join(statements if node.name == name else [*statements, f"{name} = {node.name}"])
+
+
+def _find_node(function: FunctionType) -> ast.Lambda | ast.FunctionDef | None:
+    """Find a function in its file or notebook cell. The rest of a lambda's line must stay private."""
+    code = function.__code__
+    with suppress(SyntaxError):
+        for node in ast.walk(ast.parse("".join(linecache.getlines(code.co_filename)))):
+            if isinstance(node, ast.Lambda | ast.FunctionDef):
+                start = min(part.lineno for part in (node, *getattr(node, "decorator_list", ())))
+                arguments = tuple(argument.arg for argument in node.args.posonlyargs + node.args.args)
+                if start == code.co_firstlineno and arguments == code.co_varnames[: code.co_argcount]:
+                    return node
+    return None
 
 
 def _is_installed(module_name: str, path: Path) -> bool:

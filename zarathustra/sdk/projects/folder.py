@@ -58,7 +58,9 @@ def load_artefacts(folder: Path) -> Artefacts:
     base, architecture = _read_referenced_file(
         folder / BASE, partial(read_base, architecture=architecture), architecture
     )
-    data, evaluator = _read_referenced_file(folder / DATA, read_data_set, _read_evaluator(folder))
+    saved = ProjectSpec(architecture=architecture, evaluator=_read_evaluator(folder))
+    read_rows = partial(read_data_set, is_compact=saved.has_own_module and saved.is_competition)
+    data, evaluator = _read_referenced_file(folder / DATA, read_rows, saved.get_file("evaluator"))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
     spec = _read_preprocessing(folder / PREPROCESSING).extend(architecture=architecture, evaluator=evaluator)
     parameters, inputs = read_project_model(folder / INITIAL, spec, base), folder / LEADERBOARD

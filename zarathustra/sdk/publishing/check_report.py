@@ -197,7 +197,7 @@ def _list_warnings(report: CheckReport) -> list[str]:
     low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
     if high > MAX_LOSS_RATIO * low + MIN_FULL_GAIN:
         loss = Micro(int(float(f"{loss:.3g}")))  # the exact score on the hidden rows must not be published
-        has_prize = project.measure.is_plain_gain and not terms.is_class
+        has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not terms.is_class
         in_terms = f", and baseline_loss = {loss / ONE:.6f} in terms.toml" if has_prize else ""
         warnings.append(
             "The baseline scores differently than `project init` estimated. If you have replaced it, set "
@@ -289,7 +289,7 @@ def _warn_of_split_improvements(project: LocalProject, tried: Preflight | Compet
 
 def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = None) -> str:
     """Describe the smallest gain that is paid, and the gain that earns the maximum reward."""
-    if measure.is_plain_gain:
+    if measure.is_plain_gain or terms.guaranteed:
         prize = build_prize(terms, terms.guaranteed, terms.currency, measure)
         return replace(prize, baseline=baseline).describe()
     least = f"a proven gain of {measure.format_gain(terms.min_gain, baseline)} in {measure.name}"

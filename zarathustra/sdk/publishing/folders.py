@@ -166,7 +166,7 @@ class LocalProject:
     @property
     def has_network_tasks(self) -> bool:
         """Whether the network, and not the owner, decides how long operators have for an evaluation."""
-        return self.rules is not None or self.spec.has_plain_gain
+        return self.rules is not None or self.spec.has_plain_gain or self.terms.guaranteed > 0
 
     @property
     def test_data(self) -> str:
@@ -304,7 +304,7 @@ def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
     if is_competition(artefacts, terms):
         validate_competition_terms(artefacts, terms)
     check_artefacts(artefacts, rounds=terms.rounds)
-    if terms.guaranteed and not artefacts.spec.has_plain_gain:
+    if terms.guaranteed and not (artefacts.spec.has_plain_gain or artefacts.spec.has_own_module):
         raise Invalid(Reason.BAD_TERMS, "prize: this evaluator scores a proven gain; run `project init` with --prize")
     if artefacts.spec.is_competition:
         path = test_set or locate_test_set(folder)

@@ -36,7 +36,7 @@ from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.table.unused_columns import list_unused_texts, warn_about_unused_texts
 from zarathustra.kinds.text.competition import build_text_parts
 from zarathustra.sdk.competitions.creating.baseline import train_baseline, validate_own_model
-from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
+from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft, write_draft
 from zarathustra.sdk.competitions.creating.hidden_rows import (
     Unused,
     build_problem,
@@ -50,10 +50,10 @@ from zarathustra.sdk.competitions.creating.layout import Layout, lay_out_within_
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import locate_split_table, locate_test_set, require_empty
-from zarathustra.sdk.templates.folders import write_competition, write_secret
+from zarathustra.sdk.templates.folders import write_secret
 from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project
 
-__all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition"]
+__all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition", "write_draft"]
 
 LOCAL_TIMES: Final = (
     "Your model gets dates in UTC. If it was fitted on local times, its hours and weekdays are shifted. To keep local "
@@ -92,12 +92,6 @@ def _save_split(folder: Path, data: Path | Any, draft: Draft, options: Options) 
     suffix, content = encode_split_table(data, draft.split_lines, replace(options, decimal=decimal))
     write_secret(path := locate_split_table(folder, suffix), content, "split table")
     return replace(draft, notes={**draft.notes, "split": f"saved in {path}: keep it secret, and correct errors there"})
-
-
-def write_draft(folder: Path, draft: Draft, options: Options) -> None:
-    """Write a competition's public files into an empty folder, and its secret ones beside it."""
-    secrets = {"test_set": draft.test_set, "leaderboard_labels": draft.leaderboard_labels}
-    write_competition(folder, draft.artefacts, terms=draft.terms, drop_box=options.drop_box, **secrets)
 
 
 def build_competition(data: Path | Any, options: Options) -> Draft:

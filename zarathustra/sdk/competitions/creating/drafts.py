@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from decimal import Context, Decimal
 from functools import partial
 from math import sqrt
+from pathlib import Path
 from statistics import stdev
 from typing import Any, Final
 
@@ -32,8 +33,11 @@ from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.competitions.creating.flooding import MEDIAN_DEVIATIONS, estimate_luck
 from zarathustra.sdk.competitions.creating.margins import (
+    UNPROVEN,
     choose_margin,
+    choose_module_margin,
     describe_entry_rules,
+    estimate_proof_margin,
     warn_about_bots,
     warn_about_copies,
 )
@@ -51,6 +55,7 @@ from zarathustra.sdk.projects.terms_templates import (
     write_prize_terms,
     write_terms,
 )
+from zarathustra.sdk.templates.folders import write_competition
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -115,6 +120,9 @@ class Draft:
         if isinstance(prize, GuaranteedPrize):
             baseline = _estimate_baseline(self.validation, measure)
             offer = f"{prize.describe(self.token, measure, baseline)} {self.validation.remark}".strip()
+            if not measure.is_plain_gain:
+                least = f"{measure.format_gain(self.provable_gain + prize.min_gain)} in {measure.name}"
+                offer += f"\nThe smallest gain that can win is about {least}. More test rows would lower it."
             if not prize.guaranteed:
                 return f"{offer}\nYou can cancel until you release the test set."
             least = self.token.format(prize.guaranteed)
@@ -142,15 +150,18 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     test_set = embed_private_key(hidden.content, secrets.release_key.private)
     data = {**parts.evaluator["data"], "cid": compute_cid(training.content), "rows": training.rows}
     holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(test_set)).codec.label}
-    evaluator = encode_document({**_set_gain_rule(parts, options), "data": data, "holdout": holdout})
-    preprocessing = encode_preprocessing(parts.preprocessing)
+    scoring = set_gain_rule(parts.evaluator, hidden.rows, options)
+    evaluator = encode_document({**scoring, "data": data, "holdout": holdout})
+    preprocessing = b"" if parts.preprocessing is None else encode_preprocessing(parts.preprocessing)
 
     spec = ProjectSpec(architecture=parts.architecture, evaluator=evaluator, preprocessing=preprocessing)
     measure = spec.measure
     baseline, margins = _estimate_baseline(validation, measure), _estimate_margins(validation, hidden.rows)
     provable = _estimate_provable_gain(validation, margins, measure)
     fee = _choose_fee(parts, options)
-    if options.prize is not None:
+    if options.prize is not None and options.has_module:
+        prize, terms, warnings = _offer_module_prize(options, measure, baseline, fee)
+    elif options.prize is not None:
         options.progress("estimating what luck can gain")
         estimate = partial(estimate_luck, spec, parts.baseline, test_set, base=parts.base)
         prize, terms, warnings = _offer_prize(options, measure, baseline, estimate, fee)
@@ -163,9 +174,9 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
 
     metadata = _complete_metadata(parts.metadata, options, secrets, baseline=baseline, margin=provable)
-    metadata = link_preprocessing(metadata, compute_cid(preprocessing))
-    board = parts.leaderboard
-    split, inputs, labels = seal_leaderboard(board.tensors, secrets.labels_salt) if board else (None, b"", b"")
+    metadata = link_preprocessing(metadata, compute_cid(preprocessing) if preprocessing else None)
+    board, names = parts.leaderboard, list(parts.evaluator["inputs"])
+    split, inputs, labels = seal_leaderboard(board.tensors, secrets.labels_salt, names) if board else (None, b"", b"")
     spec = spec.extend(metadata=declare_counting(set_leaderboard(metadata, split)))
     rules = describe_entry_rules(measure, margin=prize.min_gain, invited_entries=options.invited_entries)
     if prize != NOTHING:
@@ -196,6 +207,12 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     )
 
 
+def write_draft(folder: Path, draft: Draft, options: Options) -> None:
+    """Write a competition's public files into an empty folder, and its secret ones beside it."""
+    secrets = {"test_set": draft.test_set, "leaderboard_labels": draft.leaderboard_labels}
+    write_competition(folder, draft.artefacts, terms=draft.terms, drop_box=options.drop_box, **secrets)
+
+
 def _estimate_baseline(validation: Validation, measure: Measure) -> Micro:
     """Return the baseline's score for publishing.
 
@@ -203,12 +220,15 @@ def _estimate_baseline(validation: Validation, measure: Measure) -> Micro:
     labels. It is therefore rounded as on the leaderboard.
     """
     run = validation.runs[validation.baseline]
-    step = choose_step(int(stdev(run) / sqrt(len(run)))) if measure.entry.is_validated_on_test_set else 1
+    is_hidden = validation.is_on_test_set or measure.entry.is_validated_on_test_set
+    step = choose_step(int(stdev(run) / sqrt(len(run)))) if is_hidden else 1
     return round_score(mean_score(run), step)
 
 
 def _estimate_provable_gain(validation: Validation, margins: Mapping[str, Micro], measure: Measure) -> Micro:
     """Return the margin of the baseline's best rival. If it comes from hidden rows, only its first digit is kept."""
+    if validation.is_on_test_set:
+        return estimate_proof_margin(validation.runs[validation.baseline])
     rivals = [name for name in validation.runs if name != validation.baseline] or [validation.baseline]
     margin = margins[max(rivals, key=lambda name: mean_score(validation.runs[name]))]
     return Micro(int(Context(prec=1).create_decimal(margin))) if measure.entry.is_validated_on_test_set else margin
@@ -228,15 +248,17 @@ def _describe_leaderboard(parts: Parts, options: Options) -> dict[str, str]:
         return {"leaderboard": f"{len(parts.leaderboard.targets):,} more rows, which never count for the {result}"}
     if not options.has_leaderboard or metrics.get_metric(parts.evaluator["metric"]).is_language_model:
         return {}
+    if metrics.get_metric(parts.evaluator["metric"]).is_own_loss:
+        return {"leaderboard": "none before the deadline, because your loss needs the labels"}
     return {"leaderboard": "none before the deadline, because too few rows can be set aside for it"}
 
 
-def _set_gain_rule(parts: Parts, options: Options) -> dict[str, Any]:
+def set_gain_rule(evaluator: Mapping[str, Any], hidden_rows: int, options: Options) -> dict[str, Any]:
     """Return the evaluator with the plain or the proven gain. A follow-up round does not inherit the rule."""
     if not options.is_plain_gain:
-        return {name: value for name, value in parts.evaluator.items() if name != "gain"}
-    version = max(get_version(parts.evaluator), 6 if parts.test_set.rows < MIN_ROWS else 4)
-    return {**parts.evaluator, "format": f"evaluator/{version}", "gain": "plain"}
+        return {name: value for name, value in evaluator.items() if name != "gain"}
+    version = max(get_version(evaluator), 6 if hidden_rows < MIN_ROWS else 4)
+    return {**evaluator, "format": f"evaluator/{version}", "gain": "plain"}
 
 
 def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, baseline: Micro, margin: Micro) -> bytes:
@@ -251,21 +273,34 @@ def _offer_prize(
     options: Options, measure: Measure, baseline: Micro, estimate: Callable[..., Micro], fee: Wei
 ) -> Offer:
     """Return the owner's prize with its guaranteed share and margin, the `terms.toml` that offers it, and warnings."""
-    token, shares = options.token, {"guaranteed": options.guaranteed, "full_gain": options.full_gain}
-    amount = token.parse(str(options.prize))
-    exact = {name: Decimal(str(share)) for name, share in shares.items()}
+    token = options.token
     loss, luck = compute_loss(measure, baseline), estimate()
     # Invited entrants cannot flood, so the largest margin would mostly stop honest ones.
     margin = choose_margin(luck, loss, lambda: luck if options.is_invited else estimate(rarity=MEDIAN_DEVIATIONS))
-    prize = derive_prize(amount, baseline_loss=loss, margin=margin, **exact)
-    terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
-    terms += write_entry_rules(margin=prize.min_gain, invited_entries=options.invited_entries)
-    warnings = check_fees(amount, fee, token)
+    prize, terms, warnings = _write_prize(options, measure, baseline, margin, fee)
     if prize.min_gain < luck and options.is_invited:
         warnings += warn_about_copies(prize, token)
     elif prize.min_gain < luck:
         warnings.append(warn_about_bots(luck, prize, measure, token, is_by_time=options.time is not None))
     return prize, terms, warnings
+
+
+def _offer_module_prize(options: Options, measure: Measure, baseline: Micro, fee: Wei) -> Offer:
+    margin = choose_module_margin(compute_loss(measure, baseline))
+    prize, terms, warnings = _write_prize(options, measure, baseline, margin, fee)
+    return prize, terms, warnings if options.is_proven else [*warnings, UNPROVEN]
+
+
+def _write_prize(
+    options: Options, measure: Measure, baseline: Micro, margin: Micro, fee: Wei
+) -> tuple[GuaranteedPrize, bytes, list[str]]:
+    token, shares = options.token, {"guaranteed": options.guaranteed, "full_gain": options.full_gain}
+    amount = token.parse(str(options.prize))
+    exact = {name: Decimal(str(share)) for name, share in shares.items()}
+    prize = derive_prize(amount, baseline_loss=compute_loss(measure, baseline), margin=margin, **exact)
+    terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
+    terms += write_entry_rules(margin=prize.min_gain, invited_entries=options.invited_entries)
+    return prize, terms, check_fees(amount, fee, token)
 
 
 def _offer_no_prize(options: Options, fee: Wei) -> Offer:

@@ -1,11 +1,13 @@
 """Chooses a competition's margin, the smallest gain that wins, and explains what luck can win without one."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from decimal import Context
 from math import ceil
 from typing import Final
 
 from zarathustra.core.competition import MAX_MARGIN
 from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.promotion import jackknife_lower_bound, mean_score
 from zarathustra.core.types import Micro
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metrics import get_metric
@@ -14,6 +16,12 @@ from zarathustra.starter_kit.prize import ANY_GAIN
 
 MAX_SHARE: Final = 0.01  # of the baseline's loss; a larger margin would stop honest entrants too
 MAX_SPREAD: Final = 1.5  # the estimate of luck is less than this many times the median luck
+# Two good models err on mostly the same rows, so their difference has about this share of one score's standard error.
+PAIRED_ERROR: Final = 0.6
+UNPROVEN: Final = (
+    "Without a proven gain, luck can decide. Unless somebody does better, a bot can take at least the guaranteed part "
+    "of the prize with noisy copies of your module."
+)
 
 
 def choose_margin(luck: Micro, baseline_loss: int, estimate_median: Callable[[], Micro]) -> Micro:
@@ -25,6 +33,21 @@ def choose_margin(luck: Micro, baseline_loss: int, estimate_median: Callable[[],
     if luck <= largest:
         return luck
     return largest if luck < MAX_SPREAD * largest and estimate_median() <= largest else ANY_GAIN
+
+
+def choose_module_margin(baseline_loss: int) -> Micro:
+    """Return the smallest proven gain that wins a competition on a module.
+
+    A proof alone is not enough: one noisy copy in a thousand passes it, and would earn the guaranteed part. But such a
+    copy passes narrowly.
+    """
+    return Micro(min(ceil(MAX_SHARE * baseline_loss), MAX_MARGIN))
+
+
+def estimate_proof_margin(baseline: Sequence[Micro]) -> Micro:
+    """Estimate what a proof subtracts from a gain, from the baseline's pseudo-values alone, to two digits."""
+    own_margin = mean_score(baseline) - jackknife_lower_bound([Micro(0)] * len(baseline), baseline)
+    return Micro(int(Context(prec=2).create_decimal(PAIRED_ERROR * own_margin)))
 
 
 def describe_entry_rules(measure: Measure, *, margin: Micro, invited_entries: int) -> dict[str, str]:

@@ -16,7 +16,7 @@ from zarathustra.drafting.options import Options
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT, OPEN_FORMATS
 from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain  # noqa: TID251
 from zarathustra.formats.open_architecture import parse_any_architecture
-from zarathustra.formats.opt_in import list_open_formats
+from zarathustra.formats.opt_in import list_module_formats, list_open_formats
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
 from zarathustra.sdk.competitions.creating.drafts import Draft
@@ -127,6 +127,9 @@ def check_draft_support(folder: Path, draft: Draft, options: Options, network: N
             warnings.append("You cannot publish this on your network, which lacks contracts 0.5.0 for --invited.")
         elif isinstance(draft.prize, GuaranteedPrize) and draft.prize.guaranteed and draft.prize.min_gain > ANY_GAIN:
             warnings.append(MARGIN_DROPPED)
+    if network is not None:
+        missing = [name for name in list_module_formats(draft.artefacts.architecture) if name not in network.formats]
+        warnings += [f"You cannot publish this until your network lists the format {name}." for name in missing]
     return warnings + check_architecture_support(folder, network)
 
 

@@ -1,9 +1,8 @@
 """Builds a follow-up competition. The last winner becomes the baseline, and the old test set becomes training data."""
 
-import json
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -11,11 +10,9 @@ from typing import Any, Final
 import numpy as np
 from safetensors.numpy import load
 
-from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
 from zarathustra.datasets.features import HEADER_BYTES, take_rows
 from zarathustra.datasets.sources import Kind
 from zarathustra.datasets.tokens import load_tokens
@@ -52,8 +49,8 @@ from zarathustra.kinds.text.model import encode_text
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
 from zarathustra.sdk.competitions.creating.baseline import validate_references
-from zarathustra.sdk.competitions.creating.creation import write_draft
-from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft
+from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft, write_draft
+from zarathustra.sdk.competitions.creating.finished_round import FinishedRound, fetch_finished_round
 from zarathustra.sdk.competitions.creating.hidden_rows import (
     TEST_SET_IS,
     build_problem,
@@ -65,47 +62,15 @@ from zarathustra.sdk.competitions.creating.hidden_rows import (
     encode_rows,
 )
 from zarathustra.sdk.competitions.creating.split_seed import choose_seed
-from zarathustra.sdk.competitions.leaderboard_rows import append_leaderboard_rows
 from zarathustra.sdk.competitions.sealing import load_secrets
-from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects import folder as files
-from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.download import fetch_artefacts
-from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.templates.ceilings import upgrade_ops
 from zarathustra.sdk.templates.folders import upgrade_engine
 
+__all__ = ["FinishedRound", "fetch_finished_round", "init_next_round"]
+
 MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction
 REMARK: Final = "The validation rows are the last round's test set."
-
-
-@dataclass(frozen=True)
-class FinishedRound:
-    """The files and test set of a finished competition, from which a follow-up competition is built.
-
-    `artefacts.parameters` holds the winning model, or the baseline model if nobody won.
-    """
-
-    artefacts: Artefacts
-    test_set: bytes
-    has_winner: bool
-
-    @property
-    def evaluator(self) -> Mapping[str, Any]:
-        return dict(json.loads(self.artefacts.evaluator))
-
-
-async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> FinishedRound:
-    """Download a competition. Raises Invalid(WRONG_PHASE) unless it is over and its test set is released."""
-    competition = await reader.holdout.fetch_competition(project_id)
-    if competition.phase is Phase.NONE:
-        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a competition on a hidden test set")
-    if not competition.phase.is_over:
-        raise Invalid(Reason.WRONG_PHASE, f"competition {project_id} is not over yet, so its winner is not known")
-    test_set = await fetch_test_set(reader, project_id)
-    artefacts = await fetch_artefacts(reader, project_id)
-    artefacts = replace(artefacts, data=await append_leaderboard_rows(reader, project_id, artefacts.data))
-    return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
 
 
 @explaining_memory_errors()
@@ -120,6 +85,8 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """
     files.require_empty(folder)
+    if last.artefacts.spec.has_own_module and not last.artefacts.preprocessing:
+        raise Invalid(Reason.BAD_SETTING, "the last round was on a module: pass --module again, and new rows as --test")
     if not last.artefacts.preprocessing:
         raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
     architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture, options.engines), options.formats)

@@ -1,0 +1,214 @@
+"""Reads a data set that is already numeric: named arrays, a file of them, a torch Dataset or a Hugging Face Dataset."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from hashlib import blake2b
+from os import PathLike
+from pathlib import Path
+from typing import Any, Final
+from zipfile import BadZipFile
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.files.arrays import decode_arrays, to_array
+from zarathustra.files.reading import read_file
+from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.preprocessing import Array
+from zarathustra.formats.work import HEADER_BYTES
+
+Arrays = dict[str, Array]  # by column, with the rows on the first axis
+
+CHUNK_ROWS: Final = 128
+MAX_FILE_BYTES: Final = 9 * MAX_DATA_BYTES  # 64-bit integers can shrink to an eighth
+INTEGER_TYPES: Final = (np.uint8, np.uint16, np.int32)
+SOURCES: Final = "a dict of arrays, a torch Dataset, a Hugging Face Dataset, or an .npz or .safetensors file"
+TOKENIZE: Final = "tokenize texts with `padding='max_length', truncation=True, max_length=…`"
+SMALLER_ROWS: Final = "shorten texts, shrink images, or keep pixels as uint8 and scale them in `call`"
+
+
+@dataclass(frozen=True)
+class ArraySet:
+    """A data set's numeric columns, the names of its other columns, and each row's group if it has any."""
+
+    arrays: Arrays
+    skipped: Sequence[str] = ()
+    groups: Array | None = None
+
+
+def read_array_set(data: Any, part: str, *, dropped: Collection[str] = (), group: str | None = None) -> ArraySet:
+    """Read all rows. `part` names them in errors, as in "test". Raises Invalid(BAD_DATA) with a remedy.
+
+    The items of a tuple are named x, or x0, x1 and so on, and its last one `target`. A data set that is too large is
+    refused after its first rows, and is not loaded.
+    """
+    source = _open(data, part)
+    rows = count_rows(source) if isinstance(source, Mapping) else len(source)
+    if not rows:
+        raise Invalid(Reason.BAD_DATA, f"the {part} data has no rows")
+    chunks, groups, skipped = list[Arrays](), list[Array](), list[str]()
+    for columns in _iter_chunks(source, rows):
+        if group in columns:
+            groups.append(np.array([str(to_array(value)) for value in columns.pop(group)]))
+        if not chunks:
+            skipped = [name for name, values in columns.items() if name in dropped or _is_text(values)]
+        chunks.append({name: _stack(name, values) for name, values in columns.items() if name not in skipped})
+        require_same_columns(chunks[0], chunks[-1], f"later {part} rows")
+        require_capacity(chunks[-1], rows, part)
+    arrays = concatenate_rows(chunks)
+    require_capacity(arrays, rows, part)
+    return ArraySet(arrays, skipped, np.concatenate(groups) if groups else None)
+
+
+def _open(data: Any, part: str) -> Any:
+    """Return a mapping of equally long columns, or a sequence of rows."""
+    if isinstance(data, str | PathLike):
+        data = _read_file(Path(data))
+    if isinstance(data, tuple) and all(hasattr(column, "shape") for column in data):
+        data = _name_items(data)
+    if isinstance(data, Mapping):
+        _require_columns(data, part)
+        return data
+    is_table = hasattr(data, "shape") and not hasattr(data, "features")
+    if is_table or not (hasattr(data, "__len__") and hasattr(data, "__getitem__")):
+        why = f"the {part} data is a {type(data).__name__}: pass {SOURCES}. A Dataset needs a length"
+        raise Invalid(Reason.BAD_DATA, why)
+    return data
+
+
+def _require_columns(data: Mapping[str, Any], part: str) -> None:
+    if any(isinstance(column, Mapping) or hasattr(column, "features") for column in data.values()):
+        why = f"the {part} data has the splits {', '.join(data)}: pass one of them, and hide only unpublished rows"
+        raise Invalid(Reason.BAD_DATA, why)
+    try:
+        lengths = {name: len(column) for name, column in data.items()}
+    except TypeError as error:
+        raise Invalid(Reason.BAD_DATA, f"each {part} column must have one value for each row") from error
+    if len(set(lengths.values())) > 1:
+        found = ", ".join(f"{name} has {length:,}" for name, length in lengths.items())
+        raise Invalid(Reason.BAD_DATA, f"the {part} columns need equally many rows, but {found}")
+
+
+def _read_file(path: Path) -> Arrays:
+    if path.suffix == ".safetensors":
+        return dict(sorted(decode_arrays(read_file(path, max_bytes=MAX_FILE_BYTES)).items()))
+    if path.suffix != ".npz":
+        raise Invalid(Reason.BAD_DATA, f"with a module, the data must be {SOURCES}", path=path)
+    try:
+        with np.load(path, allow_pickle=False) as archive:
+            if sum(member.file_size for member in archive.zip.infolist()) > MAX_FILE_BYTES:
+                why = f"the arrays are far beyond the limit of {MAX_DATA_BYTES >> 20} MiB: pass fewer rows"
+                raise Invalid(Reason.BAD_DATA, f"{why}, or {SMALLER_ROWS}", path=path)
+            return dict(archive)
+    except (OSError, ValueError, TypeError, EOFError, BadZipFile) as error:
+        why = "cannot read the arrays: save numbers in rows of one length with `numpy.savez`"
+        raise Invalid(Reason.BAD_DATA, why, path=path, cause=str(error)) from error
+
+
+def _iter_chunks(source: Any, rows: int) -> Iterator[dict[str, Any]]:
+    for start in range(0, rows, CHUNK_ROWS):
+        stop = min(start + CHUNK_ROWS, rows)
+        if isinstance(source, Mapping):
+            yield {name: column[start:stop] for name, column in source.items()}
+        elif hasattr(source, "column_names"):  # Hugging Face reads a slice much faster than its rows
+            yield dict(source[start:stop])
+        else:
+            items = [_name_items(source[row]) for row in range(start, stop)]
+            yield {name: [item.get(name) for item in items] for name in items[0]}
+
+
+def _name_items(item: Any) -> Mapping[str, Any]:
+    match item:
+        case Mapping():
+            return item
+        case [Mapping() as inputs, target]:
+            return {**inputs, "target": target}
+        case [only, target]:
+            return {"x": only, "target": target}
+        case [*inputs, target] if inputs:
+            return {**{f"x{number}": value for number, value in enumerate(inputs)}, "target": target}
+    raise Invalid(Reason.BAD_DATA, "each row must be a dict, or a tuple of the inputs and the target")
+
+
+def _is_text(values: Any) -> bool:
+    """Return whether a column holds strings, or lists of them."""
+    first = next((value for value in values if value is not None), None)
+    return _is_text(first) if isinstance(first, list) else isinstance(first, str | bytes)
+
+
+def _stack(name: str, values: Any) -> Array:
+    """Return a column as booleans, floats of at most 32 bits, or the smallest integers that hold it."""
+    is_array = hasattr(values, "dtype") and values.dtype != object
+    try:
+        array = to_array(values) if is_array else np.stack([to_array(value) for value in values])
+    except ValueError as error:
+        why = f"the rows of {name!r} differ in shape or are missing: pad or resize them to one shape, and {TOKENIZE}"
+        raise Invalid(Reason.BAD_DATA, why) from error
+    if array.dtype.kind not in "biuf" or not array.size:
+        why = f"{name!r} has values that are missing or no real numbers: convert them, or `drop` the column"
+        raise Invalid(Reason.BAD_DATA, why)
+    low, high = float(array.min()), float(array.max())
+    if not -MAX_BOUND <= low <= high <= MAX_BOUND:
+        why = f"{name!r} has NaN or values beyond ±{MAX_BOUND:,.0f}: fill in or rescale them, or `drop` the column"
+        raise Invalid(Reason.BAD_DATA, why)
+    if array.dtype.kind in "iu":
+        return array.astype(
+            next(kind for kind in INTEGER_TYPES if np.iinfo(kind).min <= low <= high <= np.iinfo(kind).max)
+        )
+    return array if array.dtype in (np.bool_, np.float16) else array.astype(np.float32)
+
+
+def require_same_columns(expected: Arrays, found: Arrays, subject: str) -> None:
+    """Raise Invalid(BAD_DATA) unless `found` has all expected columns, with rows of the same shape."""
+    for name, values in expected.items():
+        if name not in found:
+            raise Invalid(Reason.BAD_DATA, f"the {subject} lack the numeric column {name!r}: add it, or `drop` it")
+        if found[name].shape[1:] != values.shape[1:]:
+            shapes = f"{list(values.shape[1:])}, but {list(found[name].shape[1:])} in the {subject}"
+            why = f"the rows of {name!r} differ in shape ({shapes}): pad or resize them to one shape, and {TOKENIZE}"
+            raise Invalid(Reason.BAD_DATA, why)
+
+
+def require_capacity(sample: Arrays, rows: int, part: str) -> None:
+    """Raise Invalid(BAD_DATA) unless one file can hold this many rows like those of the sample."""
+    row_bytes = count_row_bytes(sample)
+    capacity = (MAX_DATA_BYTES - HEADER_BYTES) // max(row_bytes, 1)
+    if rows > capacity:
+        raise Invalid(
+            Reason.BAD_DATA,
+            f"the {part} data has {rows:,} rows of {row_bytes:,} bytes, and the limit of {MAX_DATA_BYTES >> 20} MiB "
+            f"allows {capacity:,}. Pass fewer rows, or {SMALLER_ROWS}. `links` can name further training data",
+        )
+
+
+def count_rows(arrays: Mapping[str, Any]) -> int:
+    return len(next(iter(arrays.values()), ()))
+
+
+def count_row_bytes(arrays: Arrays) -> int:
+    return sum(values[:1].nbytes for values in arrays.values())
+
+
+def select_rows(arrays: Arrays, rows: Array | slice) -> Arrays:
+    return {name: values[rows] for name, values in arrays.items()}
+
+
+def concatenate_rows(parts: Sequence[Arrays]) -> Arrays:
+    joined = {name: np.concatenate([part[name] for part in parts]) for name in parts[0]}
+    # A list of numbers can be whole in one chunk and fractional in the next, which NumPy joins as float64.
+    return {
+        name: values.astype(np.float32) if values.dtype == np.float64 else values for name, values in joined.items()
+    }
+
+
+def hash_rows(arrays: Arrays, names: Sequence[str]) -> list[bytes]:
+    """Return a digest of these columns of each row. It depends on the values, and not on their type or shape."""
+    digests = []
+    for start in range(0, count_rows(arrays), CHUNK_ROWS):
+        columns = [arrays[name][start : start + CHUNK_ROWS] for name in names]
+        chunk = np.hstack([values.reshape(len(values), -1) for values in columns]).astype("<f4")
+        chunk += 0  # turns −0 into 0
+        digests += [blake2b(row.tobytes(), digest_size=16).digest() for row in chunk]
+    return digests

@@ -1,0 +1,1 @@
+"""Builds a competition for better weights of the owner's torch module. Only `options` works without torch."""

@@ -1,0 +1,196 @@
+"""Writes a competition whose baseline and fixed architecture are the owner's torch module."""
+
+import json
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+from torch import nn
+
+from zarathustra.converters.modules.state import require_initialized
+from zarathustra.converters.modules.storage import require_size
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.arrays import Arrays, count_row_bytes, count_rows, read_array_set, select_rows
+from zarathustra.datasets.data_file import DataFile
+from zarathustra.drafting.baselines.validation import OWN, Validation
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import LeaderboardRows, Parts, count_scorable_rows
+from zarathustra.files.arrays import COMPACT_DATA, encode_arrays
+from zarathustra.formats.architecture import FLOAT32_LARGE
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.strict_json import encode_document
+from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft, set_gain_rule, write_draft
+from zarathustra.sdk.competitions.creating.modules import scoring
+from zarathustra.sdk.competitions.creating.modules.description import (
+    build_attachments,
+    find_class_names,
+    write_metadata,
+)
+from zarathustra.sdk.competitions.creating.modules.leaks import check_leaks, list_captured_tensors
+from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions, settle_options
+from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline, build_pipeline, convert_pipeline
+from zarathustra.sdk.competitions.creating.modules.rounds import History, continue_round, fetch_history
+from zarathustra.sdk.competitions.creating.modules.rows import Rows, prepare_rows
+from zarathustra.sdk.competitions.creating.modules.splitting import count_leaderboard_rows
+from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
+from zarathustra.sdk.competitions.sealing import load_secrets
+from zarathustra.sdk.network.client import OpenReader, open_reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.folder import require_empty
+
+EXAMPLE: Final = slice(8)
+PUBLIC_BENCHMARKS: Final = (
+    "becomes public after the deadline. If its rows are online already, whoever trains on them wins"
+)
+
+
+async def create_module_competition(
+    folder: Path,
+    data: Any,
+    own: ModuleOptions,
+    options: Options,
+    network: Network | None,
+    connect: OpenReader = open_reader,
+) -> Draft:
+    """Write the competition that `create_competition(module=…)` describes. Raises Invalid before it writes anything."""
+    require_empty(folder)
+    if not isinstance(own.module, nn.Module):
+        raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(own.module).__name__}")
+    require_initialized(own.module)
+    require_size(own.module)
+    options = await adapt_options(settle_options(options, own), network, connect)
+    history = None
+    if own.after is not None:
+        options.progress(f"downloading competition {own.after}")
+        history = await fetch_history(own.after, network, connect)
+        own, options = continue_round(history.last, own, options)
+    parts = build_module_parts(folder, data, own, options, history)
+    draft = build_draft(parts, replace(options, secrets=load_secrets(folder)))
+    write_draft(folder, draft, options)
+    return draft
+
+
+def build_module_parts(
+    folder: Path, data: Any, own: ModuleOptions, options: Options, history: History | None = None
+) -> Parts:
+    """Build the competition's files. All cheap checks come before the conversion and the scoring."""
+    if own.loss is None and options.metric is None:
+        raise Invalid(
+            Reason.BAD_SETTING, "pass a `metric`, such as 'log-loss', 'accuracy' or 'rmse', or your own `loss`"
+        )
+    options.progress("reading the rows")
+    training = read_array_set(data, "training", dropped=options.dropped, group=options.group)
+    pipeline = build_pipeline(own, training, options)
+    rows = prepare_rows(pipeline, training, own, options, history)
+    own = replace(own, classes=own.classes or find_class_names(data, pipeline.targets[0]))
+    title = folder.resolve().name
+    metadata, unpublished = write_metadata(title, pipeline, own, options, validation_rows=rows.validation_rows)
+    attachments, about_source = build_attachments(own)
+
+    options.progress("checking that weights cannot read the labels")
+    leaks = check_leaks(pipeline, rows.public)
+    parts = _convert_and_score(pipeline, rows, own, options, metadata)
+
+    notes = {
+        "follows": "" if history is None else _describe_predecessor(history, own),
+        "the module gets": ", ".join(pipeline.inputs),
+        "target": ", ".join(pipeline.targets),
+        "not published": ", ".join([*training.skipped, *filter(None, [options.group])]),
+        "also published": ", ".join(f"the values of {name}" for name in list_captured_tensors(own.loss, own.call)),
+        "tokenizer": parse_metadata(metadata).dataset.tokenizer,
+        **parts.notes,
+        "test set": PUBLIC_BENCHMARKS,
+    }
+    return replace(
+        parts,
+        attachments=attachments,
+        notes={topic: text for topic, text in notes.items() if text},
+        warnings=[*rows.warnings, *leaks, *parts.warnings, *unpublished, *about_source],
+    )
+
+
+def _describe_predecessor(history: History, own: ModuleOptions) -> str:
+    start = "winner is the baseline" if history.last.has_winner else "baseline stays, because nobody won"
+    return f"competition {own.after}, whose {start}"
+
+
+def _convert_and_score(pipeline: Pipeline, rows: Rows, own: ModuleOptions, options: Options, metadata: bytes) -> Parts:
+    width = scoring.run_in_torch(pipeline, select_rows(rows.test, EXAMPLE)).shape[1]
+    evaluator = scoring.build_evaluator(pipeline, [rows.public, rows.test], own, options, width=width)
+    leaderboard, hidden = _split_test_rows(pipeline, rows, options, width)
+    training, test_set = _encode(pipeline, rows.public), _encode(pipeline, hidden)
+    warnings = []
+    if pipeline.loss is not None:
+        warnings += scoring.check_loss(pipeline, hidden, is_higher_better=bool(own.higher_is_better))
+
+    options.progress("converting the module")
+    converted = convert_pipeline(pipeline, select_rows(rows.public, EXAMPLE), options.formats)
+    architecture, notes = _choose_engine(converted.architecture, evaluator, hidden, options)
+
+    options.progress("scoring it in torch")
+    outputs = scoring.run_in_torch(pipeline, hidden)
+    evaluator |= scoring.choose_scale(evaluator, outputs, hidden, own)
+    evaluator["data"]["rows"], evaluator["holdout"]["rows"] = training.rows, test_set.rows
+    evaluator = set_gain_rule(evaluator, test_set.rows, options)
+    spec = ProjectSpec(architecture=architecture, evaluator=encode_document(evaluator), preprocessing=b"")
+    in_torch = mean_score(scoring.score_outputs(spec, test_set.content, outputs))
+    if pipeline.loss is None:
+        warnings += scoring.check_predictions(spec, test_set.content, outputs)
+
+    options.progress("scoring it as operators will")
+    scores = scoring.score_as_operators(spec, converted, test_set.content, in_torch)
+    public = f"{training.rows - rows.validation_rows:,} for training, {rows.validation_rows:,} for validation"
+    notes["rows"] = f"{public}, {test_set.rows:,} hidden"
+    on_operators = spec.measure.format_score(mean_score(scores))
+    notes["score"] = f"{on_operators} on operators, and {spec.measure.format_value(in_torch)} in torch"
+    return Parts(
+        architecture=architecture,
+        baseline=converted.weights,
+        base=converted.base,
+        evaluator=evaluator,
+        metadata=metadata,
+        preprocessing=None,
+        training=training,
+        test_set=test_set,
+        validation=Validation(test_set.rows, {OWN: scores}, OWN, is_on_test_set=True),
+        notes=notes,
+        warnings=warnings,
+        leaderboard=leaderboard,
+    )
+
+
+def _split_test_rows(
+    pipeline: Pipeline, rows: Rows, options: Options, width: int
+) -> tuple[LeaderboardRows | None, Arrays]:
+    """Return the leaderboard's rows and the hidden ones. Both must be new to the baseline."""
+    count = count_leaderboard_rows(count_rows(rows.test), rows.groups, outputs=width, minimums=options.minimums)
+    # Entrants compute the leaderboard's outputs themselves, so a graph that takes the labels cannot have one.
+    if pipeline.loss is not None or not count:
+        return None, rows.test
+    shown = pipeline.to_stored(select_rows(rows.test, slice(count)))
+    return LeaderboardRows(shown, shown[pipeline.targets[0]]), select_rows(rows.test, slice(count, None))
+
+
+def _encode(pipeline: Pipeline, rows: Arrays) -> DataFile:
+    return DataFile(encode_arrays(pipeline.to_stored(rows), COMPACT_DATA), count_rows(rows))
+
+
+def _choose_engine(
+    architecture: bytes, evaluator: Mapping[str, Any], hidden: Arrays, options: Options
+) -> tuple[bytes, dict[str, str]]:
+    """Return the architecture for the smallest engine that can score all hidden rows, and a note if it has changed."""
+    rows, row_bytes = count_rows(hidden), count_row_bytes(hidden)
+    usual_limit = count_scorable_rows(architecture, evaluator, rows=rows, row_bytes=row_bytes)
+    if rows <= usual_limit:
+        return architecture, {}
+    large = json.dumps(json.loads(architecture) | {"engine": FLOAT32_LARGE}, separators=(",", ":")).encode()
+    limit = count_scorable_rows(large, evaluator, rows=rows, row_bytes=row_bytes)
+    if rows <= limit:
+        return large, {"engine": f"{FLOAT32_LARGE}, because the usual one can score only {usual_limit:,} hidden rows"}
+    remedy = "Pass fewer test rows, or use" if limit >= options.min_hidden_rows else "That is too few, so use"
+    why = f"operators can score this module on at most {limit:,} hidden rows, not {rows:,}"
+    raise Invalid(Reason.TOO_EXPENSIVE, f"{why}. {remedy} shorter texts, smaller images or a smaller module")

@@ -1,0 +1,72 @@
+"""The owner's options that only a competition on a module has."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass, replace
+from typing import Any
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.reasons import Reason
+from zarathustra.drafting.options import Options
+from zarathustra.sdk.projects.terms_templates import MAX_REWARD
+
+
+@dataclass(frozen=True, kw_only=True)
+class ModuleOptions:
+    """Arguments of `create_competition`. `name` is that of the loss, and `source` is `model.py`."""
+
+    module: Any = None
+    test: Any = None
+    validation: Any = None
+    loss: Callable[..., Any] | None = None
+    call: Callable[..., Any] | str | None = None
+    name: str | None = None
+    higher_is_better: bool | None = None
+    best: float | None = None
+    classes: Sequence[str] | None = None
+    description: str | None = None
+    proven: bool | None = None
+    after: int | None = None
+    source: str | None = None
+
+    def __post_init__(self) -> None:
+        if self.module is None and (given := [name for name, value in vars(self).items() if value is not None]):
+            raise Invalid(Reason.BAD_SETTING, f"`{given[0]}` needs a `module`")
+
+
+def list_class_names(classes: bool | Sequence[object]) -> list[str]:
+    """Return the owner's class names. A flag names none, because the metric says whether there are classes."""
+    if isinstance(classes, str | Mapping | Set | int) and not isinstance(classes, bool):
+        raise Invalid(Reason.BAD_SETTING, "`classes` must be a list of names, in the order of their numbers")
+    return [str(name) for name in classes] if isinstance(classes, Iterable) else []
+
+
+def settle_options(options: Options, own: ModuleOptions) -> Options:
+    """Refuse options that contradict each other, and fill in the prize and its rule."""
+    for_tables = {
+        "holdout": options.holdout != Options.holdout,
+        "time_column": options.time,
+        "baseline": options.baseline != Options.baseline,
+        "model": options.model is not None,
+        "predictions": options.takes_predictions,
+        "decimal": options.decimal,
+        "image_size": options.image_size,
+    }
+    problems = {
+        "pass `test`: rows that were never public, and on which your module was neither trained nor selected. If your "
+        "data were split now, the module would know the hidden rows, and no honest entry could beat it": own.test
+        is None,
+        "`loss` must be a function of the outputs and targets": own.loss is not None and not callable(own.loss),
+        "`higher_is_better` and `best` describe your own `loss`": (
+            own.loss is None and (own.higher_is_better, own.best) != (None, None)
+        ),
+        "`positive_class` is for a built-in metric": own.loss is not None and options.positive_class,
+        "`proven` needs a prize, because a class is only ranked": options.is_class and own.proven,
+        **{f"`{name}` cannot be combined with `module`": is_given for name, is_given in for_tables.items()},
+    }
+    if found := [problem for problem, applies in problems.items() if applies]:
+        raise Invalid(Reason.BAD_SETTING, "; ".join(found))
+    if options.is_class:
+        return options
+    prize = format_ether(MAX_REWARD) if options.prize is None else options.prize
+    return replace(options, prize=prize, is_proven=own.proven is not False)

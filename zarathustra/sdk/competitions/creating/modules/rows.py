@@ -1,0 +1,80 @@
+"""Reads the owner's training, validation and test rows, and decides which test rows count."""
+
+from dataclasses import dataclass
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.arrays import (
+    Arrays,
+    ArraySet,
+    concatenate_rows,
+    count_rows,
+    read_array_set,
+    require_capacity,
+    require_same_columns,
+    select_rows,
+)
+from zarathustra.drafting.options import Options
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.preprocessing import Array
+from zarathustra.sdk.competitions.creating.modules.leaks import find_ignored_inputs
+from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
+from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
+from zarathustra.sdk.competitions.creating.modules.rounds import History, list_released_rows
+from zarathustra.sdk.competitions.creating.modules.splitting import check_groups, choose_test_rows
+
+
+@dataclass(frozen=True)
+class Rows:
+    """The rows to publish, which end in the validation rows, and the shuffled test rows with their groups."""
+
+    public: Arrays
+    validation_rows: int
+    test: Arrays
+    groups: Array | None
+    warnings: list[str]
+
+
+def prepare_rows(
+    pipeline: Pipeline, training: ArraySet, own: ModuleOptions, options: Options, history: History | None
+) -> Rows:
+    """Read the other parts of the data, and remove the test rows that are not new. Raises Invalid(BAD_DATA)."""
+    if (count := count_rows(training.arrays)) < BLOCKS:
+        raise Invalid(Reason.BAD_DATA, f"the training data needs at least {BLOCKS} rows, but has {count}: add rows")
+    known = {"training rows": training.arrays}
+    if own.validation is not None:
+        known["validation rows"] = _read_like(training, own.validation, "validation", options).arrays
+    public = concatenate_rows(list(known.values()))
+    require_capacity(public, count_rows(public), "training and validation")
+    test = _read_like(training, own.test, "test", options)
+
+    ignored = find_ignored_inputs(pipeline, public)
+    inputs = [name for name in pipeline.inputs if name not in ignored] or pipeline.inputs  # an id would hide a repeat
+    warnings = [f"The module ignores the column {name}, which becomes public unless you `drop` it." for name in ignored]
+    if history is not None:
+        released, unchecked = list_released_rows(history, test.arrays, inputs)
+        known |= released
+        warnings += unchecked
+    chosen, removed = choose_test_rows(test, known, inputs, options.minimums)
+    if removed:
+        total = count_rows(test.arrays)
+        warnings.append(f"{total - len(chosen):,} of the {total:,} test rows are left out as duplicates: {removed}.")
+    groups = None if test.groups is None else test.groups[chosen]
+    if options.group:
+        warnings += check_groups(training, groups, options.group, options.minimums)
+    return Rows(public, count_rows(public) - count, select_rows(test.arrays, chosen), groups, warnings)
+
+
+def _read_like(training: ArraySet, data: object, part: str, options: Options) -> ArraySet:
+    """Read rows that must have the training rows' columns, with numbers of the same kind."""
+    found = read_array_set(data, part, dropped=training.skipped, group=options.group)
+    require_same_columns(training.arrays, found.arrays, f"{part} rows")
+    for name, values in training.arrays.items():
+        if (kind := _describe_kind(found.arrays[name])) != _describe_kind(values):
+            why = f"{name!r} has {_describe_kind(values)} in the training rows, but {kind} in the {part} rows"
+            raise Invalid(Reason.BAD_DATA, f"{why}: prepare both in the same way")
+    return ArraySet({name: found.arrays[name] for name in training.arrays}, groups=found.groups)
+
+
+def _describe_kind(values: Array) -> str:
+    return {"b": "booleans", "f": "floats"}.get(values.dtype.kind, "integers")

@@ -1,0 +1,212 @@
+"""Writes the evaluator of a module's competition, and scores the baseline both in torch and as operators will."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from math import ceil, log2, sqrt
+from statistics import stdev
+from typing import Any, Final
+
+import numpy as np
+import torch
+
+from zarathustra.converters.modules import ConvertedModule
+from zarathustra.converters.modules.state import copy_for_evaluation
+from zarathustra.converters.modules.verification import DIFFERS
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro
+from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
+from zarathustra.drafting.baselines.validation import PseudoValues
+from zarathustra.drafting.metric_choice import choose_scoring
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import describe_scoring
+from zarathustra.formats.evaluators.data_set import MAX_COLUMNS
+from zarathustra.formats.evaluators.goals import MEAN
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.metrics import get_metric
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.preprocessing import Array, Target
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_8
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.holdout import join_blocks, score_blocks, validate_baseline
+from zarathustra.scoring.rows import RowScorer
+from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
+from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
+from zarathustra.sdk.continuous.torch_model import map_arrays
+
+BATCH_ROWS: Final = 8  # a language model's logits are large
+PROBED_ROWS: Final = 64
+PLAIN_ERRORS: Final = (0.05, 1.5)  # scores have six decimals, and the contracts allow a margin of at most 0.01
+# The two scores may differ by this share of their standard error, because rounding can change a few rows' top class.
+MAX_DISAGREEMENT: Final = 0.2
+CLEAR_LEAD: Final = 3  # standard errors
+EXTREME_OUTPUTS: Final = (0.0, 1e9, -1e9)
+USELESS: Final = (
+    "Your module does not clearly beat its own predictions for other rows, so the prize is easy to win. Is it trained, "
+    "and does it get its inputs and classes as in training?"
+)
+
+
+def run_in_torch(pipeline: Pipeline, rows: Arrays) -> Array:
+    """Return the graph's outputs as rows × columns. Raises Invalid if one is not finite."""
+    module = copy_for_evaluation(pipeline.module).requires_grad_(False)
+    batches = (pipeline.to_batch(part) for part in _split_batches(rows))
+    outputs = torch.cat([pipeline.run(module, batch).detach() for batch in batches])
+    columns = outputs.reshape(len(outputs), -1).double().numpy()
+    if failed := np.count_nonzero(~np.isfinite(columns).all(axis=1)):
+        why = f"the module or its loss returns NaN or infinity for {failed:,} of {len(columns):,} test rows"
+        raise Invalid(Reason.NOT_FINITE, f"{why}. Look for a division by 0, as with an empty mask or text")
+    return columns
+
+
+def _split_batches(rows: Arrays) -> list[Arrays]:
+    """Return batches of nearly equal size. None has a single row, which `squeeze` would mistake."""
+    count = count_rows(rows)
+    return [select_rows(rows, part) for part in np.array_split(np.arange(count), ceil(count / BATCH_ROWS))]
+
+
+def build_evaluator(
+    pipeline: Pipeline, parts: Sequence[Arrays], own: ModuleOptions, options: Options, *, width: int
+) -> dict[str, Any]:
+    """Return the evaluator for a graph with `width` outputs, without its scale. Raises Invalid for unfit labels."""
+    labels = {name: np.concatenate([part[name] for part in parts]) for name in pipeline.labels}
+    scoring: dict[str, Any]
+    if pipeline.loss is None:
+        (target,) = pipeline.targets
+        scoring = {"format": EVALUATOR_4, "target": target}
+        scoring |= _describe_metric(target, labels[target], width, own.classes or (), options)
+    else:
+        scoring = {"format": EVALUATOR_8, "metric": MEAN, "name": own.name or "loss", "best": 0, "scale": 1}
+    if pipeline.weight:
+        weights = labels[pipeline.weight]
+        if weights[0].size != 1 or weights.min() < 0:
+            raise Invalid(Reason.BAD_DATA, f"the weight {pipeline.weight!r} must be one number of 0 or more per row")
+        scoring["weight"] = pipeline.weight
+    scoring["inputs"] = {name: {"generator": "data"} for name in pipeline.graph_inputs}
+    return describe_scoring("", {"labels": {name: values[0].size for name, values in labels.items()}}, scoring)
+
+
+def _describe_metric(name: str, targets: Array, width: int, names: Sequence[str], options: Options) -> dict[str, Any]:
+    metric, targets = get_metric(str(options.metric)), targets.reshape(len(targets), -1)
+    columns = targets.shape[1]
+    is_one_class = metric.is_classification and columns == 1
+    if (columns != width and not is_one_class) or columns > MAX_COLUMNS:
+        why = f"{metric.option} cannot compare {width:,} outputs with the {columns:,} values of {name!r} in each row"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. For masks or sequences, pass your own `loss`")
+    classes = _count_classes(name, targets, width) if metric.is_classification else 0
+    if is_one_class and names and len(names) != classes:
+        raise Invalid(Reason.BAD_SETTING, f"there are {len(names)} class names, but the module has {classes} classes")
+    positive = options.positive_class
+    if positive in names:
+        positive = str(names.index(positive))
+    if metric.is_regression and not metric.compares_rows:  # one mean over all values, as torch's losses compute it
+        targets = targets.ravel()
+    target = Target(name, tuple(map(str, range(classes))))
+    return choose_scoring(target, targets, metric=options.metric, positive_class=positive, weight=None, is_raw=True)
+
+
+def _count_classes(name: str, targets: Array, width: int) -> int:
+    """Return the number of classes. Several columns are tags, each with one logit."""
+    has_tags = targets.shape[1] > 1
+    classes = 2 if has_tags else max(2, width)
+    if len(strays := np.setdiff1d(targets, np.arange(classes))):
+        why = f"{name!r} has the value {strays[0]:g}, but the module's outputs are for the classes 0 to {classes - 1}"
+        raise Invalid(Reason.BAD_DATA, f"{why}. Renumber the classes, and remove rows without a label")
+    if has_tags and (targets.sum(axis=1) == 1).all():
+        raise Invalid(Reason.BAD_DATA, f"{name!r} is one-hot: pass the numbers of the classes, with `argmax(1)`")
+    return classes
+
+
+def choose_scale(evaluator: Mapping[str, Any], outputs: Array, hidden: Arrays, own: ModuleOptions) -> dict[str, Any]:
+    """Return the evaluator's keys that put the baseline's score near −1. A power of two reveals little of the rows."""
+    metric = get_metric(evaluator["metric"])
+    if metric.is_own_loss:
+        weights = hidden[evaluator["weight"]].ravel() if "weight" in evaluator else np.ones(len(outputs))
+        return _scale_loss(outputs[:, 0], weights.astype(float), own)
+    if not metric.unit_power:
+        return {}
+    errors = np.abs(outputs - hidden[evaluator["target"]].reshape(outputs.shape))
+    typical = np.mean(errors**metric.loss_power) ** (1 / metric.loss_power)
+    if not typical or PLAIN_ERRORS[0] <= typical**metric.unit_power <= PLAIN_ERRORS[1]:
+        return {}
+    return {"format": EVALUATOR_8, "target_scale": min(2.0 ** ceil(log2(typical)), MAX_BOUND)}
+
+
+def _scale_loss(values: Array, weights: Array, own: ModuleOptions) -> dict[str, float]:
+    if not weights.any():
+        raise Invalid(Reason.BAD_DATA, "all test rows have the weight 0")
+    sign, best = -1 if own.higher_is_better else 1, float(own.best or 0)
+    mean = np.average(values, weights=weights)
+    if own.best is None and (own.higher_is_better or values.min() < 0):
+        raise Invalid(Reason.BAD_SETTING, f"pass `best`, the value of a perfect model. Your module has {mean:.4g}")
+    if not sign * (mean - best) > 0 or abs(best) > MAX_BOUND:
+        why = f"`best` must be better than your module's {mean:.4g}, and within ±{MAX_BOUND:,.0f}, but is {best:g}"
+        raise Invalid(Reason.BAD_SETTING, f"{why}. Correct it, or `higher_is_better`")
+    distance = np.average(np.abs(values - best), weights=weights)
+    return {"best": best, "scale": sign * 2.0 ** -ceil(log2(distance))}
+
+
+def check_loss(pipeline: Pipeline, hidden: Arrays, *, is_higher_better: bool) -> list[str]:
+    """Test that the loss prefers the module to useless outputs. Raises Invalid if its direction is clearly wrong."""
+    module = copy_for_evaluation(pipeline.module).requires_grad_(False)
+    sample = select_rows(hidden, np.linspace(0, count_rows(hidden) - 1, PROBED_ROWS).astype(int))
+    found = []
+    for batch in map(pipeline.to_batch, _split_batches(sample)):
+        outputs = pipeline.predict(module, batch)
+        mismatched = map_arrays(outputs, lambda _, output: output.roll(1, 0) if output.ndim else output)
+        constants = [_apply_to_constant(pipeline, outputs, batch, value) for value in EXTREME_OUTPUTS]
+        useless = torch.stack([pipeline.apply_loss(mismatched, batch), *constants])
+        found.append((useless - pipeline.apply_loss(outputs, batch)).detach().double())
+    leads = torch.cat(found, dim=1) * (-1 if is_higher_better else 1)
+    over_mismatched, *over_constants = (leads.mean(dim=1) / leads.std(dim=1) * sqrt(PROBED_ROWS)).tolist()
+    if over_mismatched < -2 * CLEAR_LEAD:
+        why = "`loss` rates your module's predictions worse than its predictions for other rows"
+        raise Invalid(Reason.BAD_SETTING, f"{why}: check `higher_is_better`, which is {is_higher_better}")
+    for value, lead in zip(EXTREME_OUTPUTS, over_constants, strict=True):
+        if lead < -CLEAR_LEAD:
+            advice = "Train the module, and use torch's own losses, which are safe from rounding"
+            return [f"A model that always returns {value:g} beats your module, and could take the prize. {advice}."]
+    return [] if over_mismatched > 1 else [USELESS]
+
+
+def _apply_to_constant(pipeline: Pipeline, outputs: Any, batch: dict[str, torch.Tensor], value: float) -> torch.Tensor:
+    """Return the loss of outputs that all have this value, or NaN if the module seems unable to return it."""
+    is_bounded = isinstance(outputs, torch.Tensor) and bool(outputs.abs().max() <= 1 or outputs.max() <= 0)
+    if not is_bounded:  # as probabilities and their logarithms are
+        with suppress(Invalid):
+            return pipeline.apply_loss(map_arrays(outputs, lambda _, output: torch.full_like(output, value)), batch)
+    return torch.full((count_rows(batch),), torch.nan)
+
+
+def check_predictions(spec: ProjectSpec, test_set: bytes, outputs: Array) -> list[str]:
+    """Warn if a built-in metric would misread the module's outputs, or if they are useless."""
+    mismatched = np.roll(outputs, len(outputs) // 2, axis=0)
+    leads = np.subtract(score_outputs(spec, test_set, outputs), score_outputs(spec, test_set, mismatched))
+    warnings = [] if leads.mean() > CLEAR_LEAD * leads.std(ddof=1) / sqrt(BLOCKS) else [USELESS]
+    if get_metric(spec.measure.metric).is_classification and outputs.min() >= 0 and outputs.max() <= 1:
+        warnings.append("The outputs look like probabilities, but are scored as logits. Remove the softmax or sigmoid.")
+    return warnings
+
+
+def score_outputs(spec: ProjectSpec, test_set: bytes, outputs: Array) -> PseudoValues:
+    evaluator = spec.load_evaluator(test_set, BLOCKS)
+    blocks = evaluator.iter_blocks(spec.architecture.inputs)
+    targets = np.concatenate([evaluator.compute_targets(block)[0] for block in blocks])
+    return join_blocks(
+        spec.fixed_architecture, evaluator, RowScorer.of(*evaluator.goals).measure(outputs, targets)
+    ).scores
+
+
+def score_as_operators(spec: ProjectSpec, files: ConvertedModule, test_set: bytes, expected: Micro) -> PseudoValues:
+    """Score the baseline with the operators' engine. Raises Invalid unless it has the score that torch has computed."""
+    network, tensors = read_model(spec.architecture, files.weights, files.base)
+    scores = score_blocks(network, build_graph(network, tensors), spec.load_evaluator(test_set, BLOCKS)).scores
+    validate_baseline(scores)
+    tolerance = max(MAX_DISAGREEMENT * stdev(scores) / sqrt(BLOCKS), abs(expected) / 10_000, 1)
+    if abs(mean_score(scores) - expected) > tolerance:
+        found, wanted = map(spec.measure.format_score, (mean_score(scores), expected))
+        raise Invalid(Reason.BAD_SHAPE, DIFFERS.format(f", with {found} instead of {wanted}"))
+    return scores

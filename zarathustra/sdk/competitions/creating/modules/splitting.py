@@ -1,0 +1,76 @@
+"""Divides the owner's test rows into the hidden test set and the leaderboard's rows."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from hashlib import sha256
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.arrays import Arrays, ArraySet, hash_rows
+from zarathustra.datasets.minimums import Minimums
+from zarathustra.datasets.splits import MAX_LEADERBOARD_OUTPUTS, MAX_LEADERBOARD_ROWS, suggest_class
+from zarathustra.formats.preprocessing import Array
+
+LEADERBOARD_SHARE: Final = 0.25
+
+
+def choose_test_rows(
+    test: ArraySet, public: Mapping[str, Arrays], inputs: Sequence[str], minimums: Minimums
+) -> tuple[Array, str]:
+    """Return the usable test rows in a secret random order, and a description of the others.
+
+    A row is unusable if its inputs repeat those of a `public` row, which could be memorized, or of another test row,
+    which would count twice in a proof. The rows of a group stay together. Raises Invalid if too few are left.
+    """
+    seen = {digest: origin for origin, arrays in public.items() for digest in hash_rows(arrays, inputs)}
+    digests, kept, repeats = hash_rows(test.arrays, inputs), [], Counter[str]()
+    for row, digest in enumerate(digests):
+        if digest in seen:
+            repeats[seen[digest]] += 1
+        else:
+            seen[digest] = "other test rows"
+            kept.append(row)
+    removed = ", ".join(f"{count:,} repeat {origin}" for origin, count in repeats.items())
+    if len(kept) < minimums.hidden_rows:
+        why = f"the test set needs at least {minimums.hidden_rows} new rows, but has {len(kept):,}"
+        why += f" ({removed})" if removed else ""
+        raise Invalid(Reason.BAD_DATA, f"{why}: add rows{suggest_class(len(kept), minimums.hidden_rows)}")
+
+    # Entrants cannot compute this seed, and a repeated run writes the same test set.
+    random = np.random.default_rng(int.from_bytes(sha256(b"".join(digests)).digest()))
+    rows = random.permutation(kept)
+    if test.groups is not None:
+        names, numbers = np.unique(test.groups[rows], return_inverse=True)
+        rows = rows[np.argsort(random.permutation(len(names))[numbers], kind="stable")]
+    return rows, removed
+
+
+def count_leaderboard_rows(rows: int, groups: Array | None, *, outputs: int, minimums: Minimums) -> int:
+    """Return how many of the first test rows go to the leaderboard: whole groups, and none if they would be too few."""
+    count = min(int(LEADERBOARD_SHARE * rows), MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs)
+    if groups is not None:
+        count = int(np.argmax(groups == groups[count]))
+        if len(set(groups[:count])) < minimums.leaderboard_groups or not has_enough_groups(groups[count:], minimums):
+            return 0
+    return count if count >= minimums.leaderboard_rows else 0
+
+
+def has_enough_groups(groups: Array, minimums: Minimums) -> bool:
+    """Return whether the blocks of the jackknife are about independent, which a group of over two blocks prevents."""
+    _, sizes = np.unique(groups, return_counts=True)
+    return bool(len(sizes) >= minimums.hidden_groups and sizes.max() <= 2 * len(groups) / minimums.hidden_groups)
+
+
+def check_groups(training: ArraySet, groups: Array | None, name: str, minimums: Minimums) -> list[str]:
+    """Raise Invalid unless the test rows' groups allow a proof, and warn of those that the training rows share."""
+    if groups is None:
+        raise Invalid(Reason.BAD_DATA, f"the test data has no column {name!r} to group by")
+    if not has_enough_groups(groups, minimums):
+        largest = 2 * len(groups) // minimums.hidden_groups
+        why = f"the test set needs at least {minimums.hidden_groups} groups of at most {largest:,} rows"
+        raise Invalid(Reason.BAD_DATA, f"{why}: add groups, or group by a finer column")
+    shared = 0 if training.groups is None else len(np.intersect1d(training.groups, groups))
+    return [f"{shared:,} groups have both training and test rows, so memorizing them can pay."] if shared else []

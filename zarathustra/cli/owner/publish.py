@@ -38,6 +38,7 @@ from zarathustra.sdk.publishing.folders import (
     plan_free_entry,
     share_labels,
     share_test_set,
+    validate_successor,
     validate_unpaid,
 )
 from zarathustra.sdk.publishing.owner import check_engine_rounding
@@ -67,6 +68,9 @@ BACK_UP: Final = (
     "labels and every entry. By default, only a private network's class does, unless you have published this folder "
     "with --keep-test-set before.",
 )
+@click.option(
+    "--force", is_flag=True, help="Publish a successor even if its predecessor has a new champion or a queue."
+)
 @payment_options
 @signing_options
 def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
@@ -79,6 +83,7 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     yes: bool,
     as_json: bool,
     leave: bool | None = None,
+    force: bool = False,
 ) -> None:
     """Publish the project in FOLDER: show the cost, ask for confirmation, and pay pool and budget into escrow.
 
@@ -116,6 +121,7 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
             )
         if missing is not None:
             steps.add("not tried", f"the evaluator: {missing.long}", not_tried=missing.code)
+        read(network, lambda reader: validate_successor(reader, project, print_warning, force=force))
     if plan := read(network, lambda reader: plan_free_entry(reader, address, project, payment, budget)):
         show_plan(costs if plan.accepted else steps, plan)
     if not yes:

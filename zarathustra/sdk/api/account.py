@@ -170,6 +170,7 @@ class Zarathustra(Connection):
         entrants: int = DEFAULT_ENTRANTS,
         max_relayer_price: str | None = None,
         leave_test_set: bool | None = None,
+        force: bool = False,
     ) -> ProjectHandle:
         """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
 
@@ -187,6 +188,8 @@ class Zarathustra(Connection):
                 or a tenth of a prize in ETH if that is less.
             leave_test_set: Have a relayer keep the test set and release it. It can then read the labels and every
                 entry, so a prize on a public network rules this out. By default, only a private network's class does.
+            force: Publish a successor without waiting for its predecessor's queue, and even if that project has a new
+                champion, which anybody could sell to you again.
 
         Raises:
             Invalid: A check failed, or your balance is too low.
@@ -198,7 +201,7 @@ class Zarathustra(Connection):
         return self.project(
             self.act(
                 lambda client, _tickets: publish_folder(
-                    client, Path(folder), test_set=hidden, budget=budget, leave=leave_test_set
+                    client, Path(folder), test_set=hidden, budget=budget, leave=leave_test_set, force=force
                 )
             )
         )

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
@@ -23,6 +24,7 @@ from zarathustra.sdk.evaluation.ranking import find_reversal
 from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import (
     ANY_LIMITS,
@@ -84,6 +86,8 @@ async def _check_network(
                 await validate_competition(reader, project.artefacts, project.terms)
                 fitted = await fit_to_network(reader, project)
                 await validate_deposit(reader, fitted.terms)
+                predecessor = PredecessorCheck(reader, fitted.folder, fitted.artefacts, fitted.terms)
+                fitted = replace(fitted, predecessor_warnings=await predecessor.list_warnings())
                 return fitted, "", await fetch_block_seconds(reader.rpc)
         except Retry as error:
             not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"

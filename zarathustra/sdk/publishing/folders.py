@@ -63,6 +63,7 @@ from zarathustra.sdk.projects.folder import (
     locate_leaderboard_labels,
     locate_test_set,
 )
+from zarathustra.sdk.projects.predecessor import PredecessorCheck
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.sdk.projects.terms import MAX_COUNT, fit_reward_rule, validate_reward_rate, validate_terms
@@ -124,6 +125,7 @@ class LocalProject:
     is_margin_dropped: bool = False
     gas: GasQuote | None = None
     has_capped_market: bool = True
+    predecessor_warnings: Sequence[str] = ()
 
     @property
     def spec(self) -> ProjectSpec:
@@ -143,6 +145,7 @@ class LocalProject:
             + low_fee
             + secrets
             + public_data
+            + list(self.predecessor_warnings)
         )
 
     def _check_cap(self) -> list[str]:
@@ -183,6 +186,7 @@ async def publish_folder(
     test_set: Path | None = None,
     budget: RelayerBudget | None = None,
     leave: bool | None = None,
+    force: bool = False,
 ) -> ProjectId:
     """Check and publish the project in a folder. If an earlier call or command was interrupted, this finishes it.
 
@@ -200,6 +204,8 @@ async def publish_folder(
         log_notice(build_warning(warning))
     if not payment.is_begun and (missing := await validate_unpaid(client.reader, client.address, project)):
         log_notice(build_warning(f"The evaluator was not tried: {missing.long}"))
+    if not payment.is_begun:
+        await validate_successor(client.reader, project, log_notice, force=force)
     if plan := await plan_free_entry(client.reader, client.address, project, payment, budget or RelayerBudget()):
         log_plan(plan)
     project_id = await pay_for_project(client, project, payment)
@@ -208,6 +214,12 @@ async def publish_folder(
     await share_test_set(client.reader, client.address, project, project_id, log_notice)
     payment.finish()
     return project_id
+
+
+async def validate_successor(reader: Reader, project: LocalProject, notify: Notify, *, force: bool) -> None:
+    """Wait for any predecessor's queue, and raise Invalid if it has a new champion. `force` only warns of both."""
+    check = PredecessorCheck(reader, project.folder, project.artefacts, project.terms)
+    await check.run(lambda text: notify(build_warning(text)), force=force)
 
 
 async def plan_free_entry(

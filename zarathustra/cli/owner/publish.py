@@ -109,6 +109,7 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
     costs.document = steps.document
     _show_costs(costs, project, quote.gas_cost)
     if not payment.is_begun:
+        read(network, lambda reader: validate_successor(reader, project, print_warning, force=force))
         with (
             showing_progress("scoring the baseline, locally"),
             redirect_stdout(sys.stderr),
@@ -121,7 +122,6 @@ def publish(  # noqa: PLR0913, PLR0917  (one parameter for each option)
             )
         if missing is not None:
             steps.add("not tried", f"the evaluator: {missing.long}", not_tried=missing.code)
-        read(network, lambda reader: validate_successor(reader, project, print_warning, force=force))
     if plan := read(network, lambda reader: plan_free_entry(reader, address, project, payment, budget)):
         show_plan(costs if plan.accepted else steps, plan)
     if not yes:

@@ -202,10 +202,10 @@ async def publish_folder(
         log_notice(Notice("public source", project.describe_sources()))
     for warning in project.warnings:  # before the scoring, which leaves time to interrupt the call
         log_notice(build_warning(warning))
-    if not payment.is_begun and (missing := await validate_unpaid(client.reader, client.address, project)):
-        log_notice(build_warning(f"The evaluator was not tried: {missing.long}"))
     if not payment.is_begun:
         await validate_successor(client.reader, project, log_notice, force=force)
+    if not payment.is_begun and (missing := await validate_unpaid(client.reader, client.address, project)):
+        log_notice(build_warning(f"The evaluator was not tried: {missing.long}"))
     if plan := await plan_free_entry(client.reader, client.address, project, payment, budget or RelayerBudget()):
         log_plan(plan)
     project_id = await pay_for_project(client, project, payment)

@@ -1,0 +1,165 @@
+"""Tests of earlier champions, of the warning about a collapse, and of successors, on the real contracts."""
+
+import asyncio
+import json
+import shlex
+from dataclasses import replace
+
+import pytest
+import torch
+
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
+from tests.kit.command_line import fill_folder, open_api, run_command
+from tests.kit.line_project import EVALUATOR, LINE_TERMS, build_artefacts, build_model, compute_loss
+from tests.kit.waiting import within
+from zarathustra import Invalid, check_project, create_continuous
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import save_network
+from zarathustra.sdk.network.files import NetworkFiles
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.projects.predecessor import RECORD
+from zarathustra.sdk.publishing.folders import load_project, validate_successor
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+ABOUT = {"title": "A line", "description": "Find its slope.", "tags": ["toy"]}
+CORRECTED = """
+def evaluate(model, rng):
+    x = rng.choice([-1.0, 1.0], (256, 1))
+    return -abs(model(x) - 0.4 * x)
+"""
+
+
+class Line:
+    """The line project as project 2, with verdicts that the test chooses."""
+
+    def __init__(self, market, client, folder):
+        self.market, self.client, self.folder = market, client, folder
+        self.owner = open_api(folder, "owner")
+
+    async def run(self, command, status=0):
+        return " ".join("".join(await run_command(self.folder, "owner", *shlex.split(command), status=status)).split())
+
+    async def submit(self, loss):
+        project = open_api(self.folder, "ada").project(2)
+        await asyncio.to_thread(project.submit, {"weight": torch.tensor([[1 - loss]])}, force=True)
+
+    async def certify(self, champion_loss, loss):
+        champion, challenger = map(build_artefacts().spec.measure.to_score, (champion_loss, loss))
+        verdict = IMPROVED if loss < champion_loss else Verdict()
+        await self.market.certify(replace(verdict, champion_score=champion, challenger_score=challenger))
+
+    async def settle(self, champion_loss, loss):
+        await self.submit(loss)
+        await self.certify(champion_loss, loss)
+
+    async def create(self, name, evaluator=EVALUATOR, after=2, **options):
+        path, module = self.folder / "evaluator.py", torch.nn.Linear(1, 1, bias=False)
+        path.write_text(evaluator)
+        return await asyncio.to_thread(
+            create_continuous, self.folder / name, module, None, path, after=after, network=self.owner, **options
+        )
+
+    async def validate(self, name, notify):
+        await validate_successor(self.client.reader, load_project(self.folder / name), notify, force=False)
+
+
+@pytest.fixture
+async def line(market, anvil, tmp_path):
+    accounts = {"owner": ACCOUNTS[OWNER], "ada": ACCOUNTS[CONTRIBUTOR]}
+    async with fill_folder(market, anvil.url, tmp_path, accounts) as file:
+        (tmp_path / "network.json").unlink()
+        save_network(enabled := replace(file, formats=OPT_IN_FORMATS), tmp_path / "network.json")
+        async with open_client(enabled.network, ACCOUNTS[OWNER], poll_seconds=0.01) as client:
+            metadata = json.dumps(json.loads(build_artefacts().metadata) | ABOUT).encode()
+            await publish_project(client, replace(build_artefacts(), metadata=metadata), LINE_TERMS)
+            project = Line(market, client, tmp_path)
+            await project.certify(1, 1)
+            await project.settle(1, 0.5)
+            yield project
+
+
+async def test_owner_is_warned_of_a_collapse_and_goes_back(line, tmp_path):
+    await line.settle(0.5, 0.25)
+    assert "collapsed" not in await line.run("project show 2")
+    await line.settle(100.0, 100.0)
+
+    for command in ("show 2", "pull 2 entry", "export 2 last.onnx", "export 2 last --hugging-face"):
+        assert "--champion 1" in await line.run(f"project {command}"), command
+    assert '"fallback_champion": 1' in await line.run("project show 2 --json")
+
+    assert "collapsed" not in await line.run("project pull 2 entry --champion 1")
+    for target in ("hub --hugging-face", "model.onnx"):
+        assert "submission 1, an earlier champion" in await line.run(f"project export 2 {target} --champion 1")
+    for path in ("entry/champion.safetensors", "hub/model.safetensors"):
+        assert compute_loss((tmp_path / path).read_bytes()) == 0.5
+    assert (tmp_path / "model.onnx").read_bytes() != (tmp_path / "last.onnx").read_bytes()
+    assert "project's id" in await line.run("project export entry other.onnx --champion 1", status=2)
+
+    project, module = line.owner.project(2), torch.nn.Linear(1, 1, bias=False)
+    for champion, weight in ((0, 0), (1, 0.5), (None, 0.75)):
+        await asyncio.to_thread(project.load_champion_into, module, champion=champion)
+        assert module.weight.item() == weight
+    for champion in (-1, 3, 4):
+        with pytest.raises(Invalid, match=r"choose from 0 \(the baseline\), 1, 2"):
+            await asyncio.to_thread(project.pull, champion=champion)
+
+
+async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(line, tmp_path):
+    await line.create("next", reward="0.5 ETH")
+    notices = asyncio.Queue()
+    await line.validate("next", notices.put_nowait)
+    assert "still open" in notices.get_nowait().text
+
+    await line.submit(0.25)
+    await close_project(line.client, 2)
+    waiting = asyncio.create_task(line.validate("next", notices.put_nowait))
+    assert "1 left" in (await within(notices.get())).text
+    await line.certify(0.5, 0.25)
+    with pytest.raises(Invalid, match=r'submission 2 has won.*--after 2 .*--goal 0.01 --reward "0.5 ETH"'):
+        await within(waiting)
+
+    (tmp_path / "next" / RECORD).unlink()  # as in a folder of release 0.8.0
+    assert "outdated" in str(await asyncio.to_thread(check_project, tmp_path / "next", network=line.owner))
+    with pytest.raises(Invalid, match="submission 2 has won"):
+        await asyncio.to_thread(line.owner.publish, tmp_path / "next")
+    assert "--force" in await line.run("project publish next --yes", status=1)
+    assert "published project 3" in await line.run("project publish next --yes --force")
+    assert "--after 2" in await line.run("project extend 2 7d", status=1)
+
+
+async def test_successor_starts_from_the_model_that_suits_its_evaluator(line, tmp_path):
+    await line.settle(0.5, 0.25)
+    await close_project(line.client, 2)
+
+    draft = await line.create("next", CORRECTED, metric="fit", higher_is_better=True, goal=-0.001)
+
+    files, notices = load_artefacts(tmp_path / "next"), []
+    assert files.parameters == build_model(0.5)
+    assert "starts from submission 1 of project 2" in draft.notes["follows"]
+    assert "did not carry over: best=0" in draft.warnings[0]
+    assert json.loads(files.metadata).items() >= ABOUT.items()
+    await line.validate("next", notices.append)
+    assert notices == []
+
+    await publish_project(line.client, files, LINE_TERMS)
+    await line.create("third", after=3, metric="mae", goal=0.01)
+    assert load_artefacts(tmp_path / "third").parameters == build_model(0.25)
+
+
+async def test_successor_names_a_model_that_the_network_has_lost(line, monkeypatch):
+    fetch = NetworkFiles.fetch
+
+    async def lose_baseline(files, cid, **limits):
+        if cid == compute_cid(build_artefacts().parameters):
+            raise Retry(Reason.UNAVAILABLE, "nobody serves this file")
+        return await fetch(files, cid, **limits)
+
+    monkeypatch.setattr(NetworkFiles, "fetch", lose_baseline)
+    assert "compare the baseline of project 2" in (await line.create("next")).warnings[0]

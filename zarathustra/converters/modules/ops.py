@@ -46,6 +46,9 @@ Function = Callable[..., Any]
 FunctionT = TypeVar("FunctionT", bound=Function)
 Number = Operand | float
 
+MANY_CLASSES: Final = 1_024  # as in a vocabulary
+MAX_PICKED: Final = 2**20  # elements at a time; the engine limits the size of an Expand, and all live activations
+
 
 class Table(dict[str, Function]):
     """Functions by the name of the ATen operator that they handle."""
@@ -106,7 +109,6 @@ ON_VALUES: Final[Mapping[str, Function]] = {
     "maximum": lambda a, b: where(elementwise("ReLU", subtract(a, b)), a, b),
     "minimum": lambda a, b: where(elementwise("ReLU", subtract(b, a)), a, b),
     "_softmax": lambda x, dim, _: apply_along("Softmax", [x], dim),
-    "_log_softmax": lambda x, dim, _: apply_along("LogSoftmax", [x], dim),
     "cumsum": lambda x, dim, **_: reductions.convert_cumulative_sum(x, np.array(dim)),
     "topk": lambda x, k, dim=-1, largest=True, *_: ranking.convert_top_k(x, k, axis=dim, largest=largest),
 }
@@ -233,7 +235,35 @@ def convert_index_select(x: Operand, dim: int, index: Operand) -> Value:
 
 @converts("gather")
 def convert_gather(x: Operand, dim: int, index: Operand, **_: bool) -> Value:
+    rows, positions = _move_to_end(x, dim), _move_to_end(index, dim)
+    takes_one_of_each_row = positions.shape == (*rows.shape[:-1], 1)
+    if takes_one_of_each_row and rows.shape[-1] >= MANY_CLASSES and not x.is_stored:
+        return _pick_classes(rows.with_ids(rows.ids.reshape(-1, rows.shape[-1])), positions)
     return indexing.convert_gather_elements(_read(x), index.value, axis=dim)
+
+
+def _pick_classes(rows: Operand, positions: Operand) -> Value:
+    """Return one element of each row, as cross-entropy does. One-hot matrices would cost more than a language model."""
+    count, classes = rows.shape
+    labels, step = positions.with_ids(positions.ids.reshape(count, 1)), max(1, MAX_PICKED // classes)
+    parts = []
+    for start in range(0, count, step):
+        is_other_class = subtract(labels[start : start + step].value, np.arange(classes))
+        parts.append(total(where(is_other_class, 0, rows[start : start + step].value)))
+    return concatenate(parts, 0)
+
+
+@converts("_log_softmax")
+def convert_log_softmax(x: Operand, dim: int, _: bool) -> Value | Operand:
+    if x.shape[dim] < MANY_CLASSES:
+        return apply_along("LogSoftmax", [x.value], dim)
+    # For cross-entropy, owners transpose a language model's logits. Undoing that here spares two copies of them.
+    y = x.elements.add_value(apply_along("LogSoftmax", [_move_to_end(x, dim).value], -1))
+    return y.with_ids(np.moveaxis(y.ids, -1, dim))
+
+
+def _move_to_end(x: Operand, dim: int) -> Operand:
+    return x.with_ids(np.moveaxis(np.atleast_1d(x.ids), dim, -1))
 
 
 @converts("scatter")

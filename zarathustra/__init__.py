@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.publishing.check_report import CheckReport
     from zarathustra.sdk.submissions.progress import Progress
     from zarathustra.sdk.training.module_folder import generate_data, load_champion, load_module
+    from zarathustra.sdk.training.module_rows import ModuleRows
     from zarathustra.sdk.training.open_folder import OpenFolder
 
 __all__ = [
@@ -74,6 +75,7 @@ __all__ = [
     "Leaderboards",
     "ListedEntry",
     "Measure",
+    "ModuleRows",
     "OpenFolder",
     "Outcome",
     "Phase",
@@ -124,6 +126,7 @@ _MODULES: Final = {
     "Leaderboards": "zarathustra.sdk.competitions.leaderboards",
     "ListedEntry": "zarathustra.relaying.history",
     "Measure": "zarathustra.formats.measures",
+    "ModuleRows": "zarathustra.sdk.training.module_rows",
     "OpenFolder": "zarathustra.sdk.training.open_folder",
     "Outcome": "zarathustra.core.outcomes",
     "Phase": "zarathustra.core.competition",

@@ -16,7 +16,7 @@ from zarathustra.core.rewards import Ledger, RewardSchedule
 from zarathustra.core.types import Cid
 from zarathustra.formats.entry_traits import MODEL, PREDICTIONS, EntryTraits
 from zarathustra.formats.measures import MAX_DIGITS, Ceilings, Measure
-from zarathustra.formats.metadata import Metadata
+from zarathustra.formats.metadata import DatasetInfo, Metadata
 from zarathustra.formats.metadata_changes import Edit
 from zarathustra.formats.preprocessing import DataLink
 
@@ -85,6 +85,9 @@ class About:
     released_by: Annotated[str, Meta(description="The URL of a relayer that has the test set, or empty.")] = ""
     host_grades: Annotated[bool, Meta(description="Whether a class's host can read the entries that count.")] = False
     predecessor: Annotated[int | None, Meta(description="The project that this one claims to continue.")] = None
+    dataset: Annotated[DatasetInfo, Meta(description="The rows of a competition on the owner's module.")] = field(
+        default_factory=DatasetInfo
+    )
 
 
 @dataclass(frozen=True)
@@ -481,6 +484,11 @@ class Project:
     def best_reward(self) -> str:
         """The reward that can be won now or, if there is none, the maximum in the terms."""
         return self.reward if int(self.reward) else self.terms.max_reward
+
+    @property
+    def has_own_loss(self) -> bool:
+        """Whether the graph ends in the host's loss, so that there is no live leaderboard and no ONNX export."""
+        return self.measure is not None and self.measure.is_own_loss
 
     @property
     def linked_files(self) -> dict[str, Cid]:

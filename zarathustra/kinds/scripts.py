@@ -3,6 +3,7 @@
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.registry import get_kind
+from zarathustra.starter_kit.module_training import build_module_script
 from zarathustra.starter_kit.scripts import MODEL, NOTEBOOK, SCRIPT, Script, build_notebook, build_script
 from zarathustra.starter_kit.training import choose_settings, list_steps
 
@@ -39,6 +40,8 @@ def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: byt
 def _choose_script(spec: ProjectSpec, champion: str) -> Script | None:
     if spec.has_open_architecture:
         return choose_open_script(spec)
+    if spec.has_own_module and spec.is_competition:
+        return build_module_script(spec)
     return Script(list_steps(spec, champion), choose_settings(spec))
 
 

@@ -17,7 +17,13 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.base import PublicData
-from zarathustra.kinds.previews.arrays import Arrays, build_default_target, format_shape, preview_arrays
+from zarathustra.kinds.previews.arrays import (
+    Arrays,
+    build_default_target,
+    format_shape,
+    preview_arrays,
+    preview_module_rows,
+)
 from zarathustra.kinds.previews.columns import shorten
 from zarathustra.kinds.previews.schema import Preview
 from zarathustra.kinds.registry import get_kind
@@ -65,6 +71,8 @@ def _preview_json_evaluator(spec: ProjectSpec, job: Job, arrays: Arrays) -> Prev
         return _preview_generated(spec.architecture, evaluator)
     if evaluator.data.is_stream and (name := next(iter(evaluator.data.changes))) in arrays:
         return preview_text(arrays[name], arrays.get(TOKENIZER), sequences=evaluator.data.rows)
+    if spec.has_own_module and spec.is_competition:
+        return preview_module_rows(arrays, evaluator, job.dataset)
     kind = get_kind(find_preprocessing(job.preprocessing))
     data = PublicData(arrays, evaluator, job.attachment, job.sample, job.is_approximate)
     return (kind if kind.matches(arrays) else get_kind(None)).preview(data)

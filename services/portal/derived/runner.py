@@ -19,6 +19,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.metadata import DatasetInfo
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION, SENTENCE_TABLE
@@ -59,6 +60,7 @@ class _Request:
     content_cid: str | None
     test_set_digest: str | None
     recovered: bytes
+    dataset: DatasetInfo
     attachment_cid: str | None = None
     sample_cid: str | None = None
 
@@ -96,6 +98,7 @@ class Runner:
             project.champion_cid if output is Output.ONNX else project.measure.data_cid if project.measure else None,
             project.competition.test_set_digest if project.competition and output is Output.TEST_CSV else None,
             recovered,
+            project.about.dataset if project.about else DatasetInfo(),
             attached.get(DATA_ARCHIVE) or attached.get(SENTENCE_TABLE),
             attached.get(SAMPLE_SUBMISSION),
         )
@@ -147,7 +150,8 @@ class Runner:
     async def _fetch_job(self, request: _Request, files: Mapping[str, tuple[str, int]]) -> bytes:
         contents = {name: await self._artefacts.fetch(cid, max_bytes=size) for name, (cid, size) in files.items()}
         contents.setdefault("preprocessing", request.recovered)
-        return msgspec.msgpack.encode(Job(request.output, is_approximate=bool(request.recovered), **contents))
+        job = Job(request.output, is_approximate=bool(request.recovered), dataset=request.dataset, **contents)
+        return msgspec.msgpack.encode(job)
 
 
 async def run_worker(job: bytes) -> bytes | Refusal:

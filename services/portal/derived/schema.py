@@ -1,8 +1,10 @@
 """The messages between the portal and its worker process."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
+
+from zarathustra.formats.metadata import DatasetInfo
 
 REJECTED: Final = 3  # the worker's exit status for invalid files; its output is then the reason
 
@@ -34,3 +36,4 @@ class Job:
     is_approximate: bool = False
     attachment: bytes = b""  # the raw sentences, or the owner's files in a competition on predictions
     sample: bytes = b""  # the sample submission
+    dataset: DatasetInfo = field(default_factory=DatasetInfo)

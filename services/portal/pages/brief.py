@@ -99,6 +99,7 @@ class Briefs:
             released_by=project.about.released_by if project.about else "",
             host_grades=project.is_graded_by_host,
             deadline_margin=self.relayers.get_deadline_margin(project),
+            dataset=project.about.dataset if project.about else brief.dataset,
             slots=competition.slots,
             predictions=_describe_predictions(project),
             guide=find_guide(project.data_files.attachments if project.data_files else ()),

@@ -100,6 +100,8 @@ class DataPages:
             return await self._send_attachment(request)
         if output is Output.ONNX and not project.entry.is_runnable:
             raise Invalid(Reason.NOT_FOUND, "the entries are files of predictions, so there is nothing to export")
+        if output is Output.ONNX and project.has_own_loss:
+            raise Invalid(Reason.NOT_FOUND, "the graph ends in the host's loss: use `project export --hugging-face`")
         if output is Output.ONNX and project.champion_cid is None:
             raise Invalid(Reason.NOT_FOUND, "the project has no champion yet")
         if output is not Output.ONNX and name not in list_tables(project, await self._find_preview(request, project)):

@@ -25,6 +25,7 @@ def build_about(found: Metadata) -> About:
         released_by=found.released_by,
         host_grades=found.host_grades,
         predecessor=found.predecessor,
+        dataset=found.dataset,
         counts_best=found.counts_best,
         announcement_cid=found.announcement_cid,
     )

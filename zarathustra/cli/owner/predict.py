@@ -48,7 +48,8 @@ def predict(
     """Predict the target for each row of DATA with a project's champion.
 
     PROJECT is a project's id or a local project folder. DATA is a table, an image, a .txt file with a sentence on each
-    line, or a folder of images or .txt files. The result is CSV, with one row for each input row, in the same order.
+    line, or a folder of images or .txt files. For a competition on the owner's module, it is a .npz or .safetensors
+    file. The result is CSV, with one row for each input row, in the same order.
     """
     # The rows are collected on disk, so that an error in the last one leaves no partial output.
     with _reserve_output_file(output, force) if output else nullcontext() as write, TemporaryFile() as collected:

@@ -1,14 +1,17 @@
 """Previews the tensors of any data set, and draws those that are shaped like images."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from io import BytesIO
 from itertools import chain, islice
+from math import prod
 from typing import Any, Final
 
 import numpy as np
 from PIL import Image
 
 from zarathustra.formats.evaluators.evaluator import Evaluator
+from zarathustra.formats.metadata import DatasetInfo
 from zarathustra.formats.preprocessing import Array, Target
 from zarathustra.kinds.previews.columns import profile_numbers, profile_target
 from zarathustra.kinds.previews.schema import TILE, Column, Preview
@@ -27,6 +30,25 @@ def preview_data_set(arrays: Arrays, evaluator: Evaluator, known: Mapping[str, T
     return preview_arrays(arrays, {**targets, **known})
 
 
+def preview_module_rows(arrays: Arrays, evaluator: Evaluator, dataset: DatasetInfo) -> Preview:
+    """Preview the rows of an owner's module. Tokens and masks are left out: one position's values say little."""
+    targets = {
+        name: Target(name, dataset.classes) if dataset.classes else build_default_target(name, arrays[name], evaluator)
+        for name in dataset.targets
+        if name in arrays and prod(arrays[name].shape[1:]) == 1
+    }
+    inputs = {name: values for name, values in arrays.items() if name not in dataset.targets}
+    images = [name for name, values in inputs.items() if _are_images(values)]
+    features = [name for name, values in inputs.items() if values.ndim <= 2 and values.dtype.kind == "f"]
+    preview = preview_arrays({name: arrays[name] for name in (*targets, *(images[:1] or features))}, targets)
+    figures = preview.figures if images else {"Rows": f"{evaluator.data.rows if evaluator.data else 0:,}"}
+    return replace(preview, figures=figures)
+
+
+def _are_images(values: Array) -> bool:
+    return values.ndim == 4 and values.shape[1] in (1, 3)
+
+
 def build_default_target(name: str, values: Array, evaluator: Evaluator) -> Target:
     """Describe the target column of a data set without a preprocessing file. Classes are labelled by number."""
     has_classes = all(goal.definition.is_classification for goal in evaluator.goals)
@@ -40,7 +62,7 @@ def preview_arrays(arrays: Arrays, targets: Mapping[str, Target]) -> Preview:
     if not rows:
         return Preview({})
     aligned = {name: arrays[name] for name in (*targets, *arrays) if arrays[name].shape[:1] == rows}
-    images = next((name for name, one in aligned.items() if one.ndim == 4 and one.shape[1] in (1, 3)), None)
+    images = next((name for name, one in aligned.items() if _are_images(one)), None)
     flat = {name: one.reshape(*rows, -1) for name, one in aligned.items() if name != images}
     profiles = chain.from_iterable(_profile_tensor(name, one, targets.get(name)) for name, one in flat.items())
     columns, count = tuple(islice(profiles, MAX_COLUMNS)), sum(one.shape[1] for one in flat.values())

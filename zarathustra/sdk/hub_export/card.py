@@ -9,7 +9,7 @@ from unicodedata import normalize
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.formats.measures import Measure, describe_test_data
-from zarathustra.formats.metadata import Metadata, clean_text
+from zarathustra.formats.metadata import DatasetInfo, Metadata, clean_text
 from zarathustra.sdk.hub_export.credits import Provenance
 from zarathustra.sdk.hub_export.weights import ModelFiles
 
@@ -41,6 +41,7 @@ def write_card(about: Metadata, measure: Measure, provenance: Provenance, model:
         "## Use",
         f"```python\n{model.code}\n```",
         model.note,
+        *_describe_dataset(about.dataset),
         "## Licence",
         _escape(about.licence) or "The project names no licence.",
     ]
@@ -92,6 +93,13 @@ def _describe_score(measure: Measure, provenance: Provenance) -> Iterator[str]:
         "to check the score": f"`zarathustra verify {provenance.project_id} {provenance.index}`",
     }
     yield "\n".join(f"- {capitalize(label)}: {text}" for label, text in facts.items() if text)
+
+
+def _describe_dataset(dataset: DatasetInfo) -> Iterator[str]:
+    if dataset.tokenizer:
+        yield f"The inputs come from the tokenizer `{dataset.tokenizer}`."
+    if dataset.classes:
+        yield f"The classes are, from number 0: {', '.join(map(_escape, dataset.classes))}."
 
 
 def _describe_credits(measure: Measure, provenance: Provenance) -> Iterator[str]:

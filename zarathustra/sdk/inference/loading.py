@@ -17,7 +17,7 @@ from zarathustra.drafting.tensors import INPUT
 from zarathustra.files.user_files import read_file, read_text
 from zarathustra.files.weights import read_base
 from zarathustra.formats.evaluators.data_set import read_arrays
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import (
@@ -31,6 +31,7 @@ from zarathustra.formats.preprocessing import (
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.kinds.table.ranges import measure_ranges
 from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champion_copy
+from zarathustra.sdk.inference.module_task import find_task
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.files import NetworkFiles
@@ -42,10 +43,13 @@ from zarathustra.sdk.projects.folder import (
     BASE,
     CHAMPION,
     DATA,
+    EVALUATOR,
     INITIAL,
+    METADATA,
     PREPROCESSING,
     read_project_model,
 )
+from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.telemetry.log import get_logger
 
 
@@ -79,6 +83,9 @@ async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int |
         _parse_model_preprocessing(preprocessing) if preprocessing else None,
         await fetch_description(reader, project_id, index),
     )
+    if spec.has_own_module and await is_in_competition(reader, project_id):
+        scoring = await fetch_spec(reader, project_id, "evaluator", project=project)
+        return replace(predictor, task=find_task(spec.extend(**scoring.files)))
     with suppress(Retry, Invalid):  # the training rows only improve the warnings
         if isinstance(predictor.preprocessing, RawPreprocessing):
             evaluator = (await fetch_spec(reader, project_id, "evaluator", project=project)).get_file("evaluator")
@@ -148,6 +155,10 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
         preprocessing,
         f"the champion when the folder was pulled, {path}" if is_pulled else f"the baseline, {path}",
     )
+    if spec.has_own_module and (folder / EVALUATOR).exists():
+        evaluator = read_document(folder / EVALUATOR, max_bytes=MAX_EVALUATOR_BYTES)
+        metadata = read_file(folder / METADATA, max_bytes=MAX_DATA_BYTES) if (folder / METADATA).exists() else b""
+        return replace(predictor, task=find_task(spec.extend(evaluator=evaluator, metadata=metadata)))
     with suppress(Invalid):  # a folder may have only the model
         if isinstance(preprocessing, RawPreprocessing):
             return _add_ranges(predictor, read_file(folder / DATA, max_bytes=MAX_DATA_BYTES))

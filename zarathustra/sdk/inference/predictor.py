@@ -20,6 +20,7 @@ from zarathustra.formats.preprocessing import (
     Columns,
     Preprocessing,
     Supervised,
+    Target,
     apply_preprocessing,
     decode_target,
     list_targets,
@@ -29,6 +30,7 @@ from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.table.ranges import Range, check_notation, count_far, describe_far
 from zarathustra.scoring.engines import Graph, build_graph
 from zarathustra.sdk.inference.kept_columns import format_kept, load_kept_cells
+from zarathustra.sdk.inference.module_task import ModuleTask, read_inputs
 
 
 @dataclass(frozen=True)
@@ -102,6 +104,7 @@ class Predictor:
     preprocessing: Preprocessing | None = field(repr=False)
     description: str
     ranges: Mapping[str, Range] = field(default_factory=dict, repr=False)
+    task: ModuleTask | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         if isinstance(self.preprocessing, Supervised):
@@ -119,13 +122,15 @@ class Predictor:
             rows: A pandas or Polars DataFrame, an Arrow table, a mapping of columns, or a path. Extra columns are
                 ignored. An image model takes the path of an image or a folder, a list of paths, or an array of pixels.
                 A model of sentences takes a string, a list of strings, the path of a .txt file with one on each line,
-                or that of a folder of .txt files.
+                or that of a folder of .txt files. An owner's module takes rows as `create_competition` does.
             keep: Columns of a table to copy into the result, such as an id.
 
         Raises:
-            Invalid: A column is missing or a value is unreadable; or this is a language model, or a project without a
-                preprocessing file.
+            Invalid: A column is missing or a value is unreadable; or this is a language model, a competition with
+                `loss=`, or another project without a preprocessing file.
         """
+        if self.task:
+            return self._predict_arrays(self.task, rows, [keep] if isinstance(keep, str) else keep)
         preprocessing = self._require_preprocessing()
         try:
             columns, files, unseen, remarks, ambiguous = get_kind(preprocessing).read_inputs(rows)
@@ -141,10 +146,22 @@ class Predictor:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`.
 
         A model of sentences takes `input_ids`, which its `tokenizer` produces.
+
+        Raises:
+            Invalid: The competition has `loss=`, so its graph returns no predictions.
         """
         from zarathustra.kinds.export import export_model
 
+        if self.task:
+            self.task.require_predictions()
         return export_model(self.architecture, self.tensors, self.preprocessing)
+
+    def _predict_arrays(self, task: ModuleTask, rows: Any, keep: Sequence[str]) -> Predictions:
+        task.require_predictions()
+        inputs, kept = read_inputs(self.architecture, rows, keep)
+        (outputs,) = build_graph(self.architecture, self.tensors).run(inputs).values()
+        outputs = outputs.reshape(len(outputs), -1)
+        return replace(_decode_outputs(*task.describe_outputs(outputs.shape[1]), outputs), kept=kept)
 
     def _require_preprocessing(self) -> Supervised:
         if isinstance(self.preprocessing, Supervised):
@@ -162,8 +179,11 @@ def predict_columns(
         raise Invalid(Reason.BAD_DATA, "the data has no rows")
     is_whole = inputs.dtype.kind in "iu"  # token ids, or pixels that are converted batch by batch
     (outputs,) = graph.run({architecture.inputs[0].id: inputs if is_whole else inputs.astype(float)}).values()
+    return _decode_outputs(target, list_targets(preprocessing)[1:], outputs)
+
+
+def _decode_outputs(target: Target, others: Sequence[str], outputs: NDArray[Any]) -> Predictions:
     if not target.classes:
-        others = list_targets(preprocessing)[1:]
         values = outputs.reshape(len(outputs), -1).astype(np.float64) if others else decode_target(target, outputs)
         return Predictions(target.name, values, other_targets=others)
     logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs

@@ -32,7 +32,8 @@ ModuleT = TypeVar("ModuleT", bound=nn.Module)
 def load_module(folder: str | PathLike[str]) -> nn.Module:
     """Return a project's champion as a trainable torch module that runs none of the owner's code.
 
-    It has the same state dict as the owner's class, and computes what that class does in evaluation mode.
+    It has the same state dict as the owner's class, and computes what that class does in evaluation mode. In a
+    competition with `loss=`, it also takes the targets, and returns each row's loss.
 
     Args:
         folder: A pulled project with a fixed architecture. An owner's own folder has the baseline instead.
@@ -53,7 +54,7 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     the module computes something else than the project's model, unless the owner used `call=` or keyword arguments.
 
     Args:
-        module: An instance of the class that the owner passed to `create_continuous`.
+        module: An instance of the class that the owner passed to `create_continuous` or `create_competition`.
         folder: The pulled project. An owner's own folder has the baseline instead.
 
     Raises:

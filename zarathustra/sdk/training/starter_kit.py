@@ -154,6 +154,7 @@ async def build_starter_kit(
             counts_best=about.counts_best,
             released_by=about.released_by,
             host_grades=about.host_grades,
+            dataset=about.dataset,
         )
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:

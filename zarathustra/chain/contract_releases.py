@@ -68,16 +68,19 @@ THIRD: Final = replace(
 )
 FOURTH: Final = replace(THIRD, name="0.4.0", folder="0.4.0", has_guarantees=True, has_separate_desk=True)
 FIFTH: Final = replace(FOURTH, name="0.5.0", folder="0.5.0", has_payer_claims=True, has_invitations=True)
-# The release that new deployments use.
-NEWEST: Final = replace(
+SIXTH: Final = replace(
     FIFTH,
     name="0.6.0",
-    folder=abi.NEWEST,
+    folder="0.6.0",
     has_separate_holdout_desk=True,
     tries_ecdsa_first=True,
     extends_deadlines=True,
 )
+# The release that new deployments use.
+NEWEST: Final = replace(
+    SIXTH, name="0.9.0", folder=abi.NEWEST, caps_rewards=True, performer_percent=25, poster_percent=25
+)
 
-RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, NEWEST)
+RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.
 MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT_DESK, abi.HOLDOUT, abi.PROJECT_DESK, abi.MODEL_SUBMISSION)

@@ -29,8 +29,8 @@ struct Ledger {
 
 /// The stored form of a project. `Project` in `Types.sol` explains the fields. The owner, the creation block and
 /// `termsHash` are stored in the baseline submission, as `contributor`, `since` and `content`. Fields that are used
-/// together share a word: with FIXED rewards, a settlement writes only the first two words. Only LINEAR rewards use the
-/// last word.
+/// together share a word: with FIXED rewards, a settlement writes only the first two words. Only the other rules use
+/// the last word.
 struct ProjectRecord {
     uint96 poolFree;
     uint96 budgetFree;

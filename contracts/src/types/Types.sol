@@ -56,10 +56,12 @@ enum TaskStatus {
 }
 
 /// FIXED pays `maxReward`; LINEAR pays `min(maxReward, guaranteed + rewardRate × gainLowerBound)`. Only a competition
-/// can have a guaranteed part.
+/// can have a guaranteed part. CAPPED pays as LINEAR does, but after any win except the first, all rewards total at most
+/// `rewardRate × (challengerScore − baselineScore) + maxReward / 10`.
 enum RewardRule {
     FIXED,
-    LINEAR
+    LINEAR,
+    CAPPED
 }
 
 /// A performer's result for one attempt, signed with EIP-712. Scores are in millionths, and are not range-checked.
@@ -256,7 +258,7 @@ struct ProjectParams {
 ///
 /// `head` is the first submission that is not final. `evaluated` counts the challengers' tasks opened so far, and so is
 /// the next task's k. Commits are rejected from block `openUntil` on. `termsHash` is `Digests.termsHash` of the
-/// published terms. `baselineScore` and `rewardsPaid` are recorded only for LINEAR rewards.
+/// published terms. `baselineScore` and `rewardsPaid` are not recorded for FIXED rewards.
 struct Project {
     ProjectStatus status;
     address owner;

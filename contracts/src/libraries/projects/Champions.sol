@@ -31,7 +31,7 @@ library Champions {
             disputer: address(0)
         });
         project.poolFree -= withheld.reward;
-        if (project.rewardRule == RewardRule.LINEAR) project.rewardsPaid += withheld.reward;
+        if (project.rewardRule != RewardRule.FIXED) project.rewardsPaid += withheld.reward;
         crown(entry, index, evaluation.challengerScore);
         emit IModelSubmission.ModelImproved(projectId, index, evaluation.gainLowerBound);
 
@@ -99,7 +99,7 @@ library Champions {
         ProjectRecord storage project = entry.project;
         delete entry.withheld[index];
         project.poolFree += withheld.reward;
-        if (project.rewardRule == RewardRule.LINEAR) project.rewardsPaid -= withheld.reward;
+        if (project.rewardRule != RewardRule.FIXED) project.rewardsPaid -= withheld.reward;
         emit IModelSubmission.RewardReturned(projectId, index, withheld.reward);
         self.escrow.credit(withheld.disputer, Tokens.COIN, self.limits.disputeBond);
         _demote(entry, projectId, index, withheld);

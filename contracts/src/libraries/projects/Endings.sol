@@ -149,7 +149,13 @@ library Endings {
         if (index == Submissions.BASELINE || entry.isCheck(index)) return Outcomes.ofBaseline(evaluation.code);
         // Its champion was overturned while the task ran. Nobody can win or lose against that model.
         if (entry.project.status == ProjectStatus.SUSPENDED) return Outcome.EVALUATOR_FAILED;
-        return Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);
+        Outcome outcome =
+            Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);
+        // Crowning a model for nothing would let a contributor pile up rare failures in the champion.
+        if (outcome == Outcome.IMPROVED && Rewards.isPaidFor(entry.project, evaluation.challengerScore)) {
+            return Outcome.NOT_IMPROVED;
+        }
+        return outcome;
     }
 
     function _emitSettled(uint256 projectId, uint32 index, Outcome outcome, Evaluation calldata evaluation) private {
@@ -170,7 +176,7 @@ library Endings {
         if (outcome != Outcome.NOT_IMPROVED) return _cancel(self, projectId);
         project.status = ProjectStatus.OPEN;
         Champions.crown(self.entries[projectId], Submissions.BASELINE, score);
-        if (project.rewardRule == RewardRule.LINEAR) project.baselineScore = score;
+        if (project.rewardRule != RewardRule.FIXED) project.baselineScore = score;
         emit IModelSubmission.ProjectOpened(projectId, score);
     }
 

@@ -23,7 +23,9 @@ library Gates {
     {
         if (gate == address(0)) revert IModelSubmission.ZeroAddress();
         // A LINEAR rate prices gains on one data set, but other gates may name different data for each submission.
-        if (self.project.rewardRule == RewardRule.LINEAR && gate != holdout) {
+        // CAPPED compares scores with the baseline's, which no gate's data can have produced.
+        RewardRule rule = self.project.rewardRule;
+        if (rule == RewardRule.CAPPED || (rule == RewardRule.LINEAR && gate != holdout)) {
             revert IModelSubmission.BadParameter("rewardRule");
         }
         bool isYoung = self.project.status == ProjectStatus.BASELINE && self.gate.where == address(0);

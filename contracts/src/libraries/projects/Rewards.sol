@@ -1,31 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {BondShares, FeeParts, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../types/Types.sol";
 import {Guarantees} from "./Guarantees.sol";
+import {Submissions} from "./Submissions.sol";
 
 /// @title Computes rewards and the splits of fees and bonds. All divisions round down.
 library Rewards {
-    uint256 internal constant PERFORMER_PERCENT = 40;
-    uint256 internal constant AGGREGATOR_PERCENT = 10;
+    uint256 internal constant PERFORMER_PERCENT = 25;
+    uint256 internal constant AGGREGATOR_PERCENT = 25; // of a default fee, this covers the gas of a certificate
+    uint256 internal constant ALLOWANCE_PERCENT = 10; // of `maxReward`, for noise: the baseline had another seed
     uint32 internal constant WHOLE = type(uint32).max;
 
     /// @notice Return the reward of an IMPROVED submission.
     /// @dev FIXED pays `maxReward`. LINEAR pays any guaranteed part plus `rewardRate` × the gain, up to `maxReward`.
+    ///      CAPPED pays as LINEAR does, but only for progress that is still unpaid.
     function rewardOf(ProjectEntry storage entry, Evaluation calldata evaluation) internal view returns (uint96) {
         ProjectRecord storage project = entry.project;
         if (project.rewardRule == RewardRule.FIXED) return project.maxReward;
         uint256 reward = uint256(project.rewardRate) * uint64(evaluation.gainLowerBound); // positive, as minGain is
         reward += Guarantees.guaranteedIn(entry);
+        if (_isCapped(project)) reward = Math.min(reward, _unpaidAt(project, evaluation.challengerScore));
         return reward < project.maxReward ? SafeCast.toUint96(reward) : project.maxReward;
+    }
+
+    /// @notice Return whether the cap leaves less than the smallest reward for a model with this score.
+    function isPaidFor(ProjectRecord storage project, int64 score) internal view returns (bool) {
+        if (!_isCapped(project)) return false;
+        uint256 minReward = Math.min(uint256(project.rewardRate) * uint32(project.minGain), project.maxReward);
+        return _unpaidAt(project, score) < minReward;
     }
 
     /// @notice Split an evaluation fee between the performer, the aggregator, the attesters and the treasury.
     /// @dev The attesters' and the aggregator's parts are scaled by the signed share of the total stake, so nobody
-    ///      earns more by omitting a signature. If the aggregator posts out of turn, its tenth goes to the attesters.
+    ///      earns more by omitting a signature. If the aggregator posts out of turn, its part goes to the attesters.
     function splitFee(uint96 fee, Verdict calldata verdict) internal pure returns (FeeParts memory parts) {
         parts.performer = _percentOf(fee, PERFORMER_PERCENT);
         parts.attesters = _scale(attestersPart(fee, verdict.isAggregatorPaid), verdict.signedStake, verdict.totalStake);
@@ -63,6 +75,19 @@ library Rewards {
         if (outcome == Outcome.WORSE || outcome == Outcome.INVALID) return BondShares(0, bond - fee, false);
         if (outcome == Outcome.UNREVEALED) return BondShares(0, bond, false);
         return BondShares(bond, 0, false); // EXPIRED, CANCELLED
+    }
+
+    /// @dev A win against the baseline needs no cap, because both models ran on the same data.
+    function _isCapped(ProjectRecord storage project) private view returns (bool) {
+        return project.rewardRule == RewardRule.CAPPED && project.championIndex != Submissions.BASELINE;
+    }
+
+    /// @dev Return the price of the progress from the baseline to `score`, plus the allowance, less all rewards so far.
+    function _unpaidAt(ProjectRecord storage project, int64 score) private view returns (uint256) {
+        int256 price = SafeCast.toInt256(project.rewardRate) * (int256(score) - project.baselineScore);
+        int256 allowance = SafeCast.toInt256(_percentOf(project.maxReward, ALLOWANCE_PERCENT));
+        int256 unpaid = price + allowance - SafeCast.toInt256(project.rewardsPaid);
+        return unpaid > 0 ? SafeCast.toUint256(unpaid) : 0;
     }
 
     /// @dev Return the aggregator's part of a fee. Settlement and claim both use this function, so they round

@@ -5,6 +5,7 @@ import yaml
 
 from devnet.testnet import PUBLIC_NETWORK
 from tests.kit.helm import TESTNET, HelmError, find, list_pods, render
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.core.ssrf import PRIVATE_RANGES
 from zarathustra.formats.engines import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
@@ -39,6 +40,17 @@ def get_founding_options(objects):
 def list_sources(pod, kind):
     (sources,) = (volume["projected"]["sources"] for volume in pod["volumes"] if "projected" in volume)
     return [source[kind] for source in sources if kind in source]
+
+
+def test_added_market_makes_every_service_wait_for_the_new_deployment(render_with):
+    assert "--add-market" not in get_founding_options(render(TESTNET))
+    objects = render_with(f"testnet: {{addMarket: {NEWEST.name}}}")
+    options = get_founding_options(objects)
+    written = f"net-{options['--network-config']}-{options['--add-market']}"
+    for service in ("performer", "validator", "aggregator", "gateway", "indexer", "notifier", "portal", "relayer"):
+        assert {source["name"] for source in list_sources(select_pods(objects, service)[0], "configMap")} == {written}
+    with pytest.raises(HelmError, match="addMarket"):
+        render_with("testnet: {addMarket: true}")
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.kit.paths import GOLDEN
-from zarathustra.chain.contract_releases import FIFTH, FOURTH
+from zarathustra.chain.contract_releases import FIFTH, FOURTH, SIXTH
 from zarathustra.chain.deployments.deployment import dump_record, load_record
 from zarathustra.chain.deployments.releases import FIRST, SECOND, THIRD, Release
 
@@ -20,7 +20,7 @@ def test_deployment_file_of_an_earlier_release_is_recognised_and_round_trips(
     assert dump_record(record) == path.read_text()
 
 
-@pytest.mark.parametrize("name, release", [("third", THIRD), ("fourth", FOURTH), ("fifth", FIFTH)])
+@pytest.mark.parametrize("name, release", [("third", THIRD), ("fourth", FOURTH), ("fifth", FIFTH), ("sixth", SIXTH)])
 def test_deployment_file_with_a_holdout_is_recognised_and_round_trips(name: str, release: Release) -> None:
     path = GOLDEN / f"{name}_release.json"
     record = load_record(path)

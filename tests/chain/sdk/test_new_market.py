@@ -1,0 +1,123 @@
+"""Tests of the step that gives a network of contracts 0.6.0 the newest market."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from yarl import URL
+
+from devnet.keys import create_administrator_key
+from devnet.parts.anvil import Anvil
+from devnet.testnet import Parts, add_requested_market
+from devnet.token import allow_tokens, deploy_token
+from tests.kit.chain.earlier_releases import deploy_earlier
+from tests.kit.chain.market import DEV_KEYS, OWNER, TestMarket, build_parameters, make_sender
+from tests.kit.paths import ROOT
+from zarathustra.chain.contract_releases import MARKET_CONTRACTS, NEWEST, SIXTH
+from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
+from zarathustra.chain.deployments.deployment import dump_record, load_record
+from zarathustra.chain.governing.administration import fetch_min_fee
+from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.sending.wallet import UserAccountSender
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.administration.folder_release import RELEASE_FILE
+from zarathustra.sdk.administration.new_market import PREVIOUS_FILE, add_newest_market
+from zarathustra.sdk.administration.private_chain import add_market
+from zarathustra.sdk.administration.private_network import PrivateFolder
+from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
+from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.keys import EcdsaSecretKey
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+KEY = EcdsaSecretKey(DEV_KEYS[OWNER])
+POLL_SECONDS = 0.01
+
+
+class KilledError(Exception):
+    """The process has died."""
+
+
+async def found(anvil: Anvil, rpc: HttpRpc, key: EcdsaSecretKey, folder: Path, **changes: object) -> NetworkFile:
+    await anvil.fund(rpc, compute_address(key), 10**24)
+    parameters = replace(build_parameters(compute_address(key)), **changes)
+    sender = make_sender(rpc, key.reveal())
+    record = await deploy_earlier(sender, rpc, parameters, chain_id=anvil.chain_id, release=SIXTH)
+    file = NetworkFile((anvil.url,), "http://127.0.0.1:5001", record, formats=("evaluator/7",))
+    save_network(file, folder / "network.json")
+    (folder / "deployment.json").write_text(dump_record(record))
+    return file
+
+
+async def test_step_that_dies_after_every_transaction_sends_each_only_once(
+    anvil: Anvil, rpc: HttpRpc, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    address, send = compute_address(KEY), UserAccountSender.send
+    file = await found(anvil, rpc, KEY, tmp_path, admin=TimelockParameters((address,), (address,), 10))
+
+    async def send_and_die(*arguments, **options) -> None:
+        await send(*arguments, **options)
+        await rpc.call("evm_increaseTime", 10)
+        await anvil.mine(rpc)
+        raise KilledError
+
+    monkeypatch.setattr(UserAccountSender, "send", send_and_die)
+    for _ in ("factory", *MARKET_CONTRACTS, "schedule", "execute"):
+        with pytest.raises(KilledError):
+            await add_newest_market(file, KEY, poll_seconds=POLL_SECONDS)
+    deployment = (await add_newest_market(file, KEY)).deployment
+    assert deployment.release is SIXTH
+    assert [(market.number, market.release) for market in deployment.later_markets] == [(1, NEWEST)]
+    await MarketReader(rpc, deployment).validate_newest_market()
+
+
+@pytest.mark.parametrize("market", [SIXTH], ids=["0.6.0"], indirect=True)
+async def test_tokens_keep_their_fees_even_if_those_changed_after_an_abandoned_run(
+    anvil: Anvil, market: TestMarket
+) -> None:
+    file = NetworkFile((anvil.url,), "", market.record)
+    await add_newest_market(file, KEY, poll_seconds=POLL_SECONDS)
+    allowed, forbidden = [(await deploy_token(market.rpc, market.contributor)).address for _ in range(2)]
+    for min_fees in ({allowed: 7, forbidden: 8}, {forbidden: 0}):
+        await allow_tokens(file, KEY, min_fees, poll_seconds=POLL_SECONDS)
+    record = await add_newest_market(file, KEY, poll_seconds=POLL_SECONDS)
+    assert record.deployment.newest_market == 2
+    assert [await fetch_min_fee(market.rpc, record, token) for token in (allowed, forbidden)] == [7, 0]
+
+
+async def test_network_of_the_newest_contracts_gets_no_market(anvil: Anvil, market: TestMarket) -> None:
+    assert await add_newest_market(NetworkFile((anvil.url,), "", market.record), KEY) == market.record
+
+
+async def test_one_server_needs_the_upgrade_and_keeps_the_previous_file(
+    anvil: Anvil, rpc: HttpRpc, tmp_path: Path
+) -> None:
+    folder = PrivateFolder(tmp_path / "lab")
+    folder.create(URL("http://lab:8080"), ROOT / "deploy" / "compose", {}, image="image:1")
+    old = await found(anvil, rpc, folder.load_administrator_key(), folder.network_file.parent)
+    hidden = (folder.path / RELEASE_FILE).rename(tmp_path / RELEASE_FILE)
+    with pytest.raises(Invalid, match="first run `zarathustra network upgrade"):
+        await add_market(folder)
+    hidden.rename(folder.path / RELEASE_FILE)
+
+    record = await add_market(folder)
+    height = await rpc.call("eth_blockNumber")
+    save_network(old, folder.network_file)  # as after a kill before the last file
+    for _ in range(2):
+        assert await add_market(folder) == record == load_record(folder.deployment_file)
+        assert load_network_file(folder.network_file) == replace(old, record=record) != old
+        assert load_network_file(folder.network_file.with_name(PREVIOUS_FILE)) == old
+    assert await rpc.call("eth_blockNumber") == height
+
+
+async def test_test_network_adds_only_the_market_that_is_named(anvil: Anvil, rpc: HttpRpc, tmp_path: Path) -> None:
+    await found(anvil, rpc, create_administrator_key(tmp_path / "administrator").key, tmp_path)
+
+    async def request(name: str) -> int:
+        await add_requested_market(Parts(anvil.url, "", "", operators=1, market=name), tmp_path, None)
+        return load_network_file(tmp_path / "network.json").record.deployment.newest_market
+
+    with pytest.raises(Invalid, match=f"can add the market {NEWEST.name}, but not true"):
+        await request("true")
+    assert [await request(release.name) for release in (SIXTH, NEWEST, NEWEST, SIXTH)] == [0, 1, 1, 1]

@@ -15,7 +15,7 @@ import numpy as np
 from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import architecture, encode_tensors, node
-from tests.kit.scoring.holdout import HIDDEN_ROWS, holdout_evaluator, holdout_job
+from tests.kit.scoring.holdout import HIDDEN_ROWS, holdout_evaluator, holdout_job, mean_evaluator
 from zarathustra.core.promotion import compute_gain
 from zarathustra.core.types import Ppm
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
@@ -25,10 +25,16 @@ from zarathustra.scoring.jobs import ScoringJob
 
 GOLDEN_FILE = Path(__file__).parent / "holdout.json"
 LENGTH, VOCABULARY = 3, 5
+EVALUATOR_8_CASES = {
+    "mean": mean_evaluator(),
+    "weighted mean of scores": mean_evaluator(name="Dice", best=0.1, scale=-0.3, weight="large"),
+    "scaled rmse": holdout_evaluator(format="evaluator/8", target_scale=0.7),
+}
+CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES)
 
 
 def main() -> None:
-    lines = [f" {json.dumps(metric)}: {json.dumps(build_case(metric))}" for metric in HOLDOUT_METRICS]
+    lines = [f" {json.dumps(metric)}: {json.dumps(build_case(metric))}" for metric in CASES]
     GOLDEN_FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
 
@@ -40,6 +46,8 @@ def build_case(metric: str) -> dict[str, Any]:
 
 def build_jobs(metric: str) -> list[ScoringJob]:
     """Return the scoring jobs for a baseline and a challenger."""
+    if metric in EVALUATOR_8_CASES:
+        return [replace(job, evaluator=EVALUATOR_8_CASES[metric]) for job in build_jobs("rmse")]
     if metric == NEXT_TOKEN:
         return [build_bigram_job(strength) for strength in (0.25, 1.5)]
     line = encode_tensors(

@@ -4,10 +4,9 @@ import json
 
 import pytest
 
-from tests.golden.make_holdout import GOLDEN_FILE, build_case
-from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS
+from tests.golden.make_holdout import CASES, GOLDEN_FILE, build_case
 
 
-@pytest.mark.parametrize("metric", HOLDOUT_METRICS)
+@pytest.mark.parametrize("metric", CASES)
 def test_every_metric_gives_the_golden_pseudo_values_and_bound(metric: str) -> None:
     assert build_case(metric) == json.loads(GOLDEN_FILE.read_text())[metric]

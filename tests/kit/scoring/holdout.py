@@ -40,6 +40,13 @@ def holdout_evaluator(metric: str = "rmse", **changes: object) -> bytes:
     return json.dumps(document | changes).encode()
 
 
+def mean_evaluator(**changes: object) -> bytes:
+    """Return an `evaluator/8` that takes the model's output as each row's loss."""
+    document = json.loads(holdout_evaluator("mean", format="evaluator/8", name="loss", best=0, scale=1))
+    del document["target"]
+    return json.dumps(document | changes).encode()
+
+
 def holdout_job(metric: str = "rmse", *, shift: float = -1.0) -> ScoringJob:
     """Return a job that scores a model of roughly x² + `shift` on the test set."""
     return ScoringJob(SQUARE, holdout_evaluator(metric), square_parameters(noise=shift), BLOCKS, SEED, TEST_SET)

@@ -6,7 +6,7 @@ import pytest
 
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.scoring.goal_projects import ARCHITECTURE, BASE, goal_evaluator, goal_weights
-from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator
+from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, mean_evaluator
 from tests.kit.simnet import evaluator
 from tests.kit.simnet.accounts import OWNER_KEY
 from tests.kit.simnet.net import Simnet
@@ -71,8 +71,16 @@ async def test_baseline_is_scored_once_all_upgrade_and_one_enables_the_format(ne
 
 
 async def test_format_unknown_to_all_operators_ends_the_project(net: Simnet) -> None:
-    found = await settle_baseline(net, holdout_evaluator(format="evaluator/9"))
+    found = await settle_baseline(net, holdout_evaluator(format="evaluator/nine"))
     assert found == (Outcome.EVALUATOR_FAILED, {Code.EVALUATOR_FAILED})
+
+
+async def test_later_json_format_gets_no_verdict(net: Simnet) -> None:
+    assert await settle_baseline(net, holdout_evaluator(format="evaluator/9")) == (Outcome.EXPIRED, set())
+
+
+async def test_own_loss_is_certified(net: Simnet) -> None:
+    assert await settle_baseline(net, mean_evaluator()) == (Outcome.NOT_IMPROVED, {Code.VALID})
 
 
 async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: Simnet) -> None:

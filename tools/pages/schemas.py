@@ -32,7 +32,7 @@ from zarathustra.formats.ops.operations import (
     Operation,
     PerAxis,
 )
-from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -256,11 +256,17 @@ def build_holdout_evaluator() -> Schema:
         | {"description": "how many columns are scored separately and averaged"},
         "positive_class": _whole(0, 1) | {"description": "required for `binary_f1` and `average_precision`"},
     }
+    own_loss: dict[str, Any] = {
+        "name": {"type": "string", "maxLength": 40, "description": "for `mean`: the name of the owner's loss"},
+        "best": {"type": "number", "description": "for `mean`: the value of a perfect model"},
+        "scale": {"type": "number", "description": "for `mean`: the score is −scale × (mean output − best)"},
+    }
+    target_scale = {"type": "number", "exclusiveMinimum": 0, "description": f"since `{EVALUATOR_8}`: the errors' unit"}
     schema = _document(
         holdout.FORMAT,
         "The evaluator of a competition, which scores models on a hidden test set.",
         {
-            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6]},
+            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8]},
             "data": _build_data() | {"description": "the public training file"},
             "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
             "inputs": {
@@ -271,20 +277,31 @@ def build_holdout_evaluator() -> Schema:
             "target": {
                 "type": "string",
                 "maxLength": expression.MAX_LENGTH,
-                "description": "the right answer: a label, or an expression over labels and inputs",
+                "description": "the right answer: a label, or an expression over labels and inputs; not for `mean`",
             },
             "metric": {"enum": list(METRICS), "description": "computed over the whole test set"},
             "bytes_per_token": BYTES_PER_TOKEN,
             **{
                 key: one | {"description": f"since `{EVALUATOR_4}`: {one['description']}"} for key, one in added.items()
             },
+            "target_scale": target_scale,
+            **own_loss,
         },
-        required=("format", "data", "holdout", "inputs", "target", "metric"),
+        required=("format", "data", "holdout", "inputs", "metric"),
     )
     older = {"metric": {"enum": list(goals.HOLDOUT_METRICS)}, **dict.fromkeys(added, False)}
-    small = {"properties": {"format": {"const": EVALUATOR_6}, "gain": {"const": holdout.PLAIN}}, "required": ["gain"]}
+    small = {
+        "properties": {"format": {"enum": [EVALUATOR_6, EVALUATOR_8]}, "gain": {"const": holdout.PLAIN}},
+        "required": ["gain"],
+    }
     rules = [
         {"if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}},
+        {"if": {"required": ["target_scale"]}, "then": {"properties": {"format": {"const": EVALUATOR_8}}}},
+        {
+            "if": {"properties": {"metric": {"const": goals.MEAN}}},
+            "then": {"required": list(own_loss), "properties": {"format": {"const": EVALUATOR_8}, "target": False}},
+            "else": {"required": ["target"], "properties": dict.fromkeys(own_loss, False)},
+        },
         {"if": small, "else": {"properties": {"holdout": {"properties": {"rows": {"minimum": holdout.MIN_ROWS}}}}}},
     ]
     return {**schema, "allOf": rules}
@@ -344,6 +361,10 @@ def build_metadata() -> Schema:
             "baselineScore": score | {"description": "the host's estimate of the baseline's score, in millionths"},
             "margin": score | {"description": "the host's estimate of the gain that luck can explain, in millionths"},
             "predecessor": {"type": "integer", "description": "the project from whose champion this one starts"},
+            "dataset": {
+                "type": "object",
+                "description": "the `targets`, `validationRows`, `tokenizer` and `classes` of a module's competition",
+            },
             "rawOutputs": {
                 "type": "boolean",
                 "description": "whether a model for a Python evaluator is converted with its final sigmoid or softmax",

@@ -4,7 +4,7 @@ import asyncio
 import shlex
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from decimal import Context
 from functools import partial
@@ -25,7 +25,16 @@ from zarathustra.cli.output import (
     showing_progress,
     wrap,
 )
-from zarathustra.cli.owner.init_module import MODULE_OPTIONS, SHARED_OPTIONS, init_from_module, module_options
+from zarathustra.cli.owner.init_module import (
+    MODULE_OPTIONS,
+    SHARED_OPTIONS,
+    TEST_OPTIONS,
+    Rule,
+    init_from_module,
+    init_module_competition,
+    list_test_rules,
+    module_options,
+)
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
@@ -121,7 +130,7 @@ class MetricType(click.Choice[str]):
     nargs=2,
     multiple=True,
     metavar="URL SHA256",
-    help="With --predictions: a large data file that you host elsewhere. Can be repeated.",
+    help="With --predictions or --test: a large data file that you host elsewhere. Can be repeated.",
 )
 @click.option("--target", metavar="COLUMN", help="The column to predict.")
 @click.option(
@@ -243,6 +252,8 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
 
     With --module and --evaluator, the project pays for better weights of your PyTorch model, as judged by your code.
 
+    With --module, --data, --test and --deadline, it is a competition for better weights, on your hidden test rows.
+
     With --data, --holdout and --deadline, the project is a competition on a hidden test set. The command splits your
     data, trains a baseline, and derives all amounts from --prize. The test set is saved next to FOLDER.
 
@@ -255,6 +266,9 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     path = load_context_profile(context).network
     network = load_network(path) if path else None
     require_empty(folder)  # before a large file is read
+    if data is not None and "test" in given:
+        _echo_competition(*init_module_competition(folder, data, given, network), folder, network, as_json=as_json)
+        return
     if "module" in given:
         _echo_continuous(init_from_module(folder, given, network), folder, as_json=as_json)
         return
@@ -293,6 +307,13 @@ def _is_given(name: str, value: object) -> bool:
 def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
     """Raise a usage error for an option that would have no effect."""
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
+    list_rules = list_test_rules if "test" in given else _list_rules
+    for applies, names, problem in list_rules(given, has_data=has_data):
+        if applies and (name := next((name for name in names if name in given), None)):
+            raise click.UsageError(f"{flags[name]} {problem}")
+
+
+def _list_rules(given: Mapping[str, Any], *, has_data: bool) -> Sequence[Rule]:
     is_competition = bool(given.keys() & {"holdout", "after", "predictions"})
     for_predictions = [name for name in PredictionKind.options if name not in INHERITED_OPTIONS]
     for_models = ["after", *(name for name in INHERITED_OPTIONS if name not in PredictionKind.options)]
@@ -300,6 +321,8 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
     if has_module := "module" in given:
         given = {name: value for name, value in given.items() if name not in SHARED_OPTIONS}
     rules = (
+        (True, TEST_OPTIONS, "needs --module and --test"),
+        (has_data and "evaluator" not in given, ("module",), "with --data needs --test, the rows to hide"),
         (not has_data, ("after",), "needs your --module and --evaluator, or for a competition new --data"),
         (is_successor, ("weights",), "cannot be combined with --after, which starts from the champion"),
         (not has_module, MODULE_OPTIONS, "needs --module, such as model.py:Net"),
@@ -320,9 +343,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
         ("prize" not in given, ("guaranteed", "full_gain"), "needs a --prize, such as '2 ETH'"),
         ("deadline" not in given, ("holdout", "after", "predictions"), "needs a --deadline, such as 2027-02-01"),
     )
-    for applies, names, problem in rules:
-        if applies and (name := next((name for name in names if name in given), None)):
-            raise click.UsageError(f"{flags[name]} {problem}")
+    return [(applies, [name for name in names if name in given], problem) for applies, names, problem in rules]
 
 
 def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
@@ -373,6 +394,10 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
+    _echo_competition(draft, options, folder, network, as_json=as_json)
+
+
+def _echo_competition(draft: Draft, options: Options, folder: Path, network: Network | None, *, as_json: bool) -> None:
     warnings = [*draft.warnings, *check_draft_support(folder, draft, options, network)]
     if as_json:
         rules = {"deadline": options.deadline, "invited_entries": options.invited_entries}
@@ -406,6 +431,8 @@ def _describe_models(draft: Draft, network: Network | None) -> str:
     architecture = draft.artefacts.spec.architecture
     if isinstance(architecture, OpenArchitecture):
         return Ceilings(architecture.max_bytes, architecture.max_work).describe()
+    if draft.artefacts.spec.has_own_module:
+        return "weights for your module"
     why = f"; your network has not enabled {OPEN_FORMAT}" if network and not has_open_architectures(network) else ""
     return f"weights for the network in {ARCHITECTURE}{why}"
 
@@ -423,10 +450,10 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
         "metric": measure.name,
         "baseline": draft.validation.baseline,
         "validation": models,
-        "provable_gain": abs(measure.to_value(draft.provable_gain)),
-        "min_gain": abs(measure.to_value(draft.prize.min_gain)),
-        "full_gain": abs(measure.to_value(draft.prize.full_gain)),
-        "rule": "prize" if prize else "proven_gain",
+        "provable_gain": abs(measure.to_value(draft.provable_gain) - measure.offset),
+        "min_gain": abs(measure.to_value(draft.prize.min_gain) - measure.offset),
+        "full_gain": abs(measure.to_value(draft.prize.full_gain) - measure.offset),
+        "rule": "prize" if measure.is_plain_gain else "proven_gain",
         "prize": prize.amount if prize else MAX_REWARD,
         "guaranteed": prize.guaranteed if prize else 0,
         "token": draft.token,
@@ -435,7 +462,8 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
 
 def _echo_estimates(draft: Draft) -> None:
     measure, validation = draft.measure, draft.validation
-    title, kind = ("Scores", "hidden") if measure.entry.is_validated_on_test_set else ("Validation", "public")
+    is_hidden = validation.is_on_test_set or measure.entry.is_validated_on_test_set
+    title, kind = ("Scores", "hidden") if is_hidden else ("Validation", "public")
     rows = [
         (
             one.model,

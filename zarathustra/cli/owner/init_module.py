@@ -1,9 +1,10 @@
-"""The options of `zarathustra project init --module`, which makes a project from a torch module and its evaluator."""
+"""The options of `zarathustra project init --module`, which makes a project from a torch module."""
 
 import asyncio
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import redirect_stdout
+from dataclasses import fields
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,11 +12,24 @@ import click
 
 from zarathustra.cli.context import FILE, PathType
 from zarathustra.cli.output import show_progress, showing_progress
+from zarathustra.drafting.options import Options
+from zarathustra.formats.preprocessing import DataLink
+from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.network.config import Network
 
+Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that it then forbids, and why
+
 MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration")
 SHARED_OPTIONS: Final = ("metric", "licence", "after")
+TEST_OPTIONS: Final = ("test", "validation", "loss", "call", "classes", "is_unproven")
+# The options that a competition on a module shares with a continuous project, and with other competitions.
+WITH_TEST: Final = (
+    *("module", "weights", "higher_is_better", "best", *SHARED_OPTIONS),
+    *("deadline", "prize", "guaranteed", "full_gain", "is_invited", "entries", "links", "drop_box"),
+    *("target", "other_targets", "weight", "group", "dropped", "positive_class", "tokenizer"),
+)
 
 
 def module_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -46,7 +60,7 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
         click.option(
             "--higher-is-better/--lower-is-better",
             default=None,
-            help="With --module: whether evaluate returns scores or losses. By default, lower is better.",
+            help="With --module: whether evaluate or --loss returns scores or losses. By default, lower is better.",
         ),
         click.option(
             "--best",
@@ -64,10 +78,80 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             metavar="PERIOD",
             help=f"With --module: how long the project takes submissions. By default {DURATION}.",
         ),
+        click.option(
+            "--test",
+            type=FILE,
+            help="With --module: the rows to hide, on which your model was not trained. This file and --data hold "
+            "named arrays, as .npz or .safetensors.",
+        ),
+        click.option("--validation", type=FILE, help="With --test: public rows on which your model was not trained."),
+        click.option(
+            "--loss",
+            metavar="FUNCTION",
+            help="With --test: a function loss(outputs, *targets) in the module's file, with one number for each row. "
+            "--metric is then only its name.",
+        ),
+        click.option(
+            "--call",
+            metavar="FUNCTION",
+            help="With --test: a function call(module, *inputs) in the module's file, to run instead of forward.",
+        ),
+        click.option(
+            "--class-name",
+            "classes",
+            multiple=True,
+            metavar="NAME",
+            help="With --test: repeat it for each class, in order.",
+        ),
+        click.option(
+            "--unproven",
+            "is_unproven",
+            is_flag=True,
+            help="With --test: pay for a gain without a statistical proof. Luck can then win.",
+        ),
     )
     for option in reversed(options):
         command = option(command)
     return command
+
+
+def list_test_rules(given: Mapping[str, Any], *, has_data: bool) -> list[Rule]:
+    """Return the rules for the options of a competition on a module."""
+    others = [name for name in given if name not in (*TEST_OPTIONS, *WITH_TEST)]
+    return [
+        ("module" not in given, ("test",), "needs --module, such as model.py:Net"),
+        (not has_data, ("test",), "needs --data, the training rows"),
+        ("deadline" not in given, ("test",), "needs a --deadline, such as 2027-02-01"),
+        ("after" in given, ("weights",), "cannot be combined with --after, which starts from the winner"),
+        (True, others, "cannot be combined with --test"),
+    ]
+
+
+def init_module_competition(
+    folder: Path, data: Path, given: Mapping[str, Any], network: Network | None
+) -> tuple[Draft, Options]:
+    """Build the module that the options name, and write its competition."""
+    with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
+        from zarathustra.sdk.competitions.creating.modules.creation import create_module_competition  # needs torch
+        from zarathustra.sdk.continuous.model_source import build_module, load_function
+
+        settings = dict(given)
+        module, source = build_module(settings.pop("module"), settings.pop("weights", None))
+        own = {field.name: settings.pop(field.name) for field in fields(ModuleOptions) if field.name in settings}
+        for role in ("call", "loss"):
+            if role in own:
+                source += f"# Its `{role}` is {' '.join(own[role].split())}\n"
+                own[role] = load_function(given["module"], own[role])
+        if "loss" in own:
+            own["name"] = settings.pop("metric", None)
+        elif "metric" in settings:
+            settings["metric"] = settings["metric"].lower().replace("_", "-")
+        if settings.pop("is_unproven", False):
+            own["proven"] = False
+        settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
+        options = Options(**settings, has_module=True, progress=show_progress)
+        module_settings = ModuleOptions(**own, module=module, source=source)
+        return asyncio.run(create_module_competition(folder, data, module_settings, options, network)), options
 
 
 def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | None) -> ContinuousDraft:

@@ -48,7 +48,9 @@ async def is_evaluated(
         (HIDDEN, (), False, 1, False),
         (HIDDEN, ("evaluator/2",), False, 0, True),
         # The evaluation fails, which ends the project.
-        (Artefacts(evaluator=b'{"format": "evaluator/9"}'), (), False, 0, True),
+        (Artefacts(evaluator=b'{"format": "evaluator/nine"}'), (), False, 0, True),
+        (Artefacts(evaluator=b'{"format": "evaluator/8"}'), ("evaluator/7",), False, 0, False),
+        (Artefacts(evaluator=b'{"format": "evaluator/8"}'), ("evaluator/8",), False, 0, True),
         (FLOAT32, ("exact",), False, 0, False),
         (FLOAT32, (), False, 1, False),
         (FLOAT32, ("float32",), True, 0, True),

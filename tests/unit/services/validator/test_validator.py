@@ -126,9 +126,9 @@ async def test_correct_evaluation_of_an_invalid_model_is_approved(scene: Scene, 
         Artefacts(evaluator=PYTHON_EVALUATOR),
         Artefacts(architecture=PINNED_SQUARE),
         Artefacts(architecture=SQUARE.replace(b'"exact"', b'"exact-2"')),
-        Artefacts(evaluator=b'{"format": "evaluator/9"}'),
+        Artefacts(evaluator=b'{"format": "evaluator/nine"}'),
     ],
-    ids=["python", "cpu", "later engine", "later format"],
+    ids=["python", "cpu", "later engine", "unknown format"],
 )
 async def test_validator_abstains_on_a_score_mismatch_unless_scores_are_known_to_be_exact(
     scene: Scene, artefacts: Artefacts

@@ -1,0 +1,61 @@
+"""A competition on a module pays a proven gain, and later rounds start from its winner without its rows."""
+
+from contextlib import nullcontext
+from dataclasses import replace
+
+import pytest
+import torch
+
+from tests.kit.chain.competition import prepare_contest
+from tests.kit.module_competitions import Classifier, build_rows
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid
+from zarathustra.datasets.arrays import concatenate_rows
+from zarathustra.drafting.options import Options
+from zarathustra.files.weights import encode_weights
+from zarathustra.sdk.competitions.creating.modules.creation import create_module_competition
+from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
+from zarathustra.sdk.publishing.folders import fit_to_network, load_project
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+
+async def win(contest, folder, module):
+    """Publish a folder, and take one entry up to its verdict. Return the contest and its dispute period."""
+    project = await fit_to_network(contest.reader, load_project(folder))
+    contest = await replace(contest, artefacts=project.artefacts, test_set=project.test_set).publish(project.terms)
+    await contest.register(0, encode_weights(module.state_dict(), project.spec.architecture))
+    await contest.release()
+    await contest.resume(0)
+    await contest.end_claims()
+    await contest.resume(0)
+    await contest.verify()
+    return contest, project.terms.dispute_blocks
+
+
+async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(market, tmp_path):
+    async with prepare_contest(market, tmp_path) as prepared:
+        module, reader = Classifier(0.5), prepared.reader
+
+        async def create(number, metric=None, **own):
+            test = concatenate_rows([build_rows(800, seed) for seed in range(1, number + 1)])
+            settings = ModuleOptions(module=module, test=test, **own)
+            options = Options(deadline=4_000_000_000, metric=metric, has_module=True)
+            arguments = tmp_path / str(number), build_rows(100, 0), settings, options
+            return await create_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
+
+        await create(1, "log-loss", classes=["a", "b", "c"])
+        for number in (1, 2):
+            contest, dispute_blocks = await win(prepared, tmp_path / str(number), Classifier(number))
+            with pytest.raises(Invalid, match="not over yet"):
+                await create(number + 1, after=contest.project_id)
+            await market.rpc.call("anvil_mine", hex(dispute_blocks + 1))
+            await contest.keep("settle")
+            assert (await contest.fetch()).phase is Phase.WON
+
+            draft = await create(number + 1, after=contest.project_id)
+            assert torch.equal(module.weight, Classifier(number).weight)
+            assert (draft.measure.name, draft.measure.test_rows) == ("log loss", 600)
+            assert draft.warnings[0].count("800 repeat rows of competition") == number
+            about = draft.artefacts.spec.metadata
+            assert (about.predecessor, about.dataset.classes) == (contest.project_id, ("a", "b", "c"))

@@ -195,7 +195,7 @@ def add_market_command(folder: Path, as_json: bool) -> None:
         steps.add("market", f"{number}, with contracts {NEWEST.name}")
         steps.add("other operators", f"restart their services with {private.deployment_file}")
         steps.add("apply it with", f"cd {folder} && {RESTART}")
-        steps.add("users then run", f"zarathustra network add THEIR-PROFILE {url} --allow-private-network")
+        steps.add("users upgrade", f"and run zarathustra network add THEIR-PROFILE {url} --allow-private-network")
     else:
         steps.add("up to date", f"the network was founded with contracts {NEWEST.name}")
     steps.finish()

@@ -191,10 +191,14 @@ def change_config(folder: Path, change: Callable[[Config], Config]) -> Path:
 def add_network(folder: Path, name: str, source: Path | NetworkFile) -> Path:
     """Validate a network file, copy it into the configuration folder as `name`, and return the copy's path.
 
-    Raises Invalid(BAD_SETTING) if the name or the file is invalid, or the copy cannot be written.
+    Raises Invalid(BAD_SETTING) if the name or the file is invalid, or the copy cannot be written. Raises
+    Invalid(WRONG_DEPLOYMENT) for a later release's market, because that file would replace one that still works.
     """
     validate_name(name)
-    text = dump_network(source if isinstance(source, NetworkFile) else load_network_file(source))
+    file = source if isinstance(source, NetworkFile) else load_network_file(source)
+    for market in file.record.markets:
+        file.record.find_release_of(market)
+    text = dump_network(file)
     _create_private_folder(folder / "networks")
     with reserve_file(folder / "networks" / f"{name}.json", is_overwriting=True) as write:
         write(text)

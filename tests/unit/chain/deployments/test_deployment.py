@@ -11,7 +11,7 @@ import pytest
 from tests.kit.chain.deployment import EXECUTOR, GUARDIAN, PROPOSER, RESOLVER, build_parameters, build_record
 from tests.kit.simulated_time import simulate
 from zarathustra.chain import abi
-from zarathustra.chain.contract_releases import FIFTH
+from zarathustra.chain.contract_releases import FIFTH, SIXTH
 from zarathustra.chain.deployments.addresses import compute_contract_address, format_address
 from zarathustra.chain.deployments.deploy import plan_deployment
 from zarathustra.chain.deployments.deploy_parameters import GUARANTEE_FIELDS, HOLDOUT_FIELDS
@@ -43,6 +43,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, ProjectId
+from zarathustra.sdk.accounts.profiles import add_network
+from zarathustra.sdk.network.config import NetworkFile, dump_network
 
 ACCOUNT = Address(b"\xac" * 20)
 
@@ -167,7 +169,18 @@ def test_later_markets_round_trip_and_are_found_by_project_id() -> None:
         deployment.get_market(ProjectId(2 * 2**32 + 1))
 
 
-@pytest.mark.parametrize("release", [THIRD, FIFTH])
+def test_file_with_an_unknown_market_does_not_replace_a_saved_one(tmp_path: Path) -> None:
+    file = NetworkFile(("http://127.0.0.1:8545",), "http://127.0.0.1:5001", build_with_markets(1))
+    saved = add_network(tmp_path, "lab", file)
+    (market,) = file.record.markets
+    unknown = {name: replace(contract, code_hash=bytes(32)) for name, contract in market.contracts.items()}
+    later = replace(file.record, markets=(replace(market, contracts=unknown),))
+    with pytest.raises(Invalid, match="no release that this version knows"):
+        add_network(tmp_path, "lab", replace(file, record=later))
+    assert saved.read_text() == dump_network(file)
+
+
+@pytest.mark.parametrize("release", [THIRD, FIFTH, SIXTH])
 def test_new_market_on_a_network_of_an_earlier_release_round_trips(release: Release) -> None:
     document = to_document(build_with_markets(1, first=release))
     deployment = parse_record(json.dumps(document)).deployment

@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 import torch
+from safetensors.torch import save
 from torch import nn
 from torch.nn import functional
 
@@ -56,3 +57,17 @@ def test_loss_and_gradient_equal_those_of_torch(loss, monkeypatch):
 @pytest.mark.slow
 def test_row_can_have_128_positions_of_gpt2():
     check(transposed, positions=128, classes=50_257)
+
+
+@pytest.mark.parametrize("classes", [10, 1_031])
+def test_huge_equal_logits_do_not_round_the_loss_away(classes):
+    module = Net(lambda m, x, labels: transposed(1e3 * m.head(x), labels), head=nn.Linear(1, classes, bias=False))
+    x, labels = torch.rand(2, 3, 1), torch.randint(classes, (2, 3))
+    files = convert_module(module, (x / 1e3, labels))
+    hostile = save({"head.weight": torch.full((classes, 1), 1e3)})
+
+    graph = build_graph(*read_model(parse_architecture(files.architecture), hostile, files.base))
+
+    np.testing.assert_allclose(
+        graph.run({"x0": 1e3 * x.numpy(), "x1": labels.numpy()})["y"], np.log(classes), rtol=1e-5
+    )

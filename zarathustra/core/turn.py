@@ -12,6 +12,7 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Wei
 
 LAST_BLOCKS: Final = 5  # before the reveal deadline; a transaction may need that many when fees rise
+MAX_CAP_LOSS = 0.5  # the share of its reward from which an overtaken model stays private
 
 
 @dataclass(frozen=True)
@@ -89,7 +90,7 @@ def choose_capped_plan(cap_loss: float, *, is_forced: bool) -> Plan | None:
 
     An owner could use up the cap with a win of its own, and so get the next model in the queue for little or nothing.
     """
-    if 2 * cap_loss < 1:
+    if cap_loss < MAX_CAP_LOSS:
         return None
     return Plan.REVEAL if is_forced else Plan.FORFEIT
 

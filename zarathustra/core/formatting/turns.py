@@ -57,7 +57,12 @@ def describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
     loss = f"the cap would now take about {cap_loss:.0%} of your reward"
     if plan is Plan.REVEAL:
         return f"{loss}; your model is revealed, because you forced the submission"
-    return f"{loss}; forfeiting for the fee of {fee}. The model stays private, and you can submit it again."
+    return describe_forfeit(loss, fee=fee)
+
+
+def describe_forfeit(why: str, *, fee: str) -> str:
+    """Return the message for a model that is kept private because of the cap."""
+    return f"{why}; forfeiting for the fee of {fee}. The model stays private, and you can submit it again."
 
 
 def _format_minute(seconds: int) -> str:

@@ -4,7 +4,7 @@ The contracts limit the loss to one fee only if the champion changes after the c
 """
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from zarathustra.chain.market import BASELINE_INDEX
@@ -13,6 +13,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
+from zarathustra.core.turn import MAX_CAP_LOSS
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.owner_code.consent import Consent
@@ -53,6 +54,7 @@ class ChampionCheck:
     notify: Notify
     score: TryModel = try_model
     force: bool = False
+    _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
 
     async def run(self, model: bytes, attempts: Attempts) -> None:
         """Raise Invalid(NEW_CHAMPION) if a new champion would cost the bond, or might in a project with a goal."""
@@ -60,6 +62,7 @@ class ChampionCheck:
         self._warn_of_lost_tickets(attempts)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
+            self._champions.add(record.champion)
             for warning in await fetch_contributor_warnings(self.reader, project_id):
                 self.notify(build_warning(warning))
             await self._check_against(record, model, attempts)
@@ -111,6 +114,8 @@ class ChampionCheck:
         try:
             outcome = record.find_dry_run(cid) or await self._dry_run(project_id, model)
         except ZarathustraError as error:
+            if error.reason is Reason.NEW_CHAMPION:
+                raise
             why = (
                 f"your model was not tried against the new champion ({error.message}). "
                 f"`zarathustra submission dry-run {project_id} FILE` shows whether it would lose its bond"
@@ -130,6 +135,10 @@ class ChampionCheck:
         trial = await self.score(self.reader, project_id, model)
         for warning in check_cap_loss(trial):
             self.notify(build_warning(warning))
+        is_overtaken = len(self._champions) > 1
+        if is_overtaken and trial.cap_loss >= MAX_CAP_LOSS:  # nobody may be there to read the warning
+            why = "another model has won meanwhile, and the cap would now take half of your reward or more"
+            raise Invalid(Reason.NEW_CHAMPION, f"{why}. To accept that, submit again")
         return trial.outcome
 
     async def _has_goal(self, project_id: ProjectId) -> bool:

@@ -15,7 +15,10 @@ from zarathustra.files.arrays import encode_data_set, to_array
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.sdk.continuous.own_code import OwnFile, run_round
+from zarathustra.sdk.continuous.signature import Signature
+from zarathustra.sdk.continuous.trial import ROUNDING, TorchTrial, get_round_key
+from zarathustra.sdk.publishing.folders import PUBLIC_DATA
 
 
 def attach_data(file: OwnFile, data: object) -> OwnFile:
@@ -27,9 +30,51 @@ def attach_data(file: OwnFile, data: object) -> OwnFile:
     for name, parameters in (("evaluate", "model, rng"), ("generate", "rng, n")):
         if (function := file.find_function(name)) and len(function.args.posonlyargs + function.args.args) < 3:
             raise Invalid(Reason.BAD_EVALUATOR, f"with `data`, {file.path.name} must define {name}({parameters}, data)")
-    content = encode_data_set({name: _to_array(name, value) for name, value in data.items()})
-    read_arrays(content)  # which checks the size
-    return replace(file, data=content)
+    arrays = {name: _to_array(name, value) for name, value in data.items()}
+    content = _encode(arrays)
+    stored = read_arrays(content)
+    original_types = {name: array.dtype.name for name, array in arrays.items() if array.dtype != stored[name].dtype}
+    # Each round restores the types, and the sandbox has no memory for copies that are larger than the largest file.
+    may_widen = sum(array.nbytes for array in arrays.values()) <= MAX_DATA_BYTES
+    restored_types = {
+        name: dtype for name, dtype in original_types.items() if dtype == "bool" or (dtype == "float64" and may_widen)
+    }
+    return replace(file, data=content, original_types=original_types, restored_types=restored_types)
+
+
+def check_data(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> list[str]:
+    """Warn that attached data can be memorized, and if the evaluator's result depends on a type that they lose."""
+    if not file.data:
+        return []
+    lost = [
+        f"data[{name!r}] ({dtype})" for name, dtype in file.original_types.items() if name not in file.restored_types
+    ]
+    if not lost or _has_same_result(replace(file, restored_types=file.original_types), signature, trial, metric):
+        return [PUBLIC_DATA]
+    changed_result = (
+        f"Your evaluator gives another result on your own arrays, because operators get {', '.join(lost)} as int64 or "
+        "float32. Convert them back with `astype` in the evaluator."
+    )
+    return [PUBLIC_DATA, changed_result]
+
+
+def _has_same_result(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> bool:
+    try:
+        values = run_round(file, signature, get_round_key(trial.seed, 0), metric).values
+    except Invalid:
+        return False
+    expected = trial.rounds[0].values
+    return values.shape == expected.shape and np.allclose(values, expected, 0, ROUNDING * np.abs(expected).max())
+
+
+def _encode(arrays: Mapping[str, Array]) -> bytes:
+    content = encode_data_set(
+        {name: array.astype(np.uint8) if array.dtype == bool else array for name, array in arrays.items()}
+    )
+    if len(content) > MAX_DATA_BYTES:
+        why = f"`data` exceeds {MAX_DATA_BYTES // 2**20} MiB. All integers except uint8 are stored as int64, in 8 bytes"
+        raise Invalid(Reason.OVERSIZE, why, length=len(content), limit=MAX_DATA_BYTES)
+    return content
 
 
 def _to_array(name: str, value: Any) -> Array:

@@ -27,6 +27,7 @@ from zarathustra.formats.python_imports import (
 from zarathustra.formats.work import Effort
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous import limits, supervised, with_goal, without_goal
+from zarathustra.sdk.continuous.attached_data import check_data
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.continuous.goals import Objective
 from zarathustra.sdk.continuous.non_finite import require_no_reward_for_non_finite
@@ -113,6 +114,7 @@ def prepare_evaluator(
     warnings = [
         *plan.warnings,
         *training.warnings,
+        *check_data(file, signature, trial, options.metric),
         *_check_own_clip(trial),
         *_check_precision(signature, training.sample),
     ]

@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import product
 from pathlib import Path
@@ -38,6 +38,8 @@ class OwnFile:
     path: Path
     source: str
     data: bytes = b""  # a data set, which `evaluate` and `generate` get as their third argument
+    original_types: Mapping[str, str] = field(default_factory=dict)  # of the arrays that `data` stores in another type
+    restored_types: Mapping[str, str] = field(default_factory=dict)  # those of them that the functions get back
 
     @cached_property
     def tree(self) -> ast.Module:
@@ -66,11 +68,15 @@ class OwnFile:
 
     def _bind_data(self, names: dict[str, Any]) -> dict[str, Any]:
         def bind(function: Callable[..., Any]) -> Callable[..., Any]:
-            return lambda *args: function(*args, read_arrays(self.data))
+            return lambda *args: function(*args, self._read_data())
 
         if not self.data:
             return names
         return names | {name: bind(names[name]) for name in ("evaluate", "generate") if name in names}
+
+    def _read_data(self) -> dict[str, Array]:
+        arrays = read_arrays(self.data)
+        return arrays | {name: arrays[name].astype(dtype) for name, dtype in self.restored_types.items()}
 
     @contextmanager
     def explaining_errors(self) -> Iterator[None]:

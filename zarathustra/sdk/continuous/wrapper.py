@@ -21,11 +21,11 @@ import numpy as _np
 
 ZARATHUSTRA_SCORE = {scale}
 {settings}
-{adapter}
+{adapter}{restorer}
 
 def _scaled_losses(model, rng{data}):
     """Return each sample's distance from the best value, times the scale."""
-    result = own_evaluate({model}, rng{data})
+    result = own_evaluate({model}, rng{own_data})
     values = _np.array(result[ZARATHUSTRA_SCORE["name"]] if isinstance(result, dict) else result, float, ndmin=1)
     values = values.reshape(len(values), -1).mean(axis=1){clip}
     return (values - ZARATHUSTRA_SCORE["best"]) * ZARATHUSTRA_SCORE["scale"]
@@ -34,6 +34,24 @@ def _scaled_losses(model, rng{data}):
 def evaluate(model, rng{data}):
     return {result}
 '''
+RESTORE_TYPES: Final = '''
+_TYPES_TO_RESTORE = {types!r}
+
+
+def _restore_types(data):
+    """Give the arrays the types that the data file lacks. This happens once in each round."""
+    while _TYPES_TO_RESTORE:
+        name, dtype = _TYPES_TO_RESTORE.popitem()
+        data[name] = data[name].astype(dtype)
+    return data
+'''
+RESTORE_FOR_TRAINING: Final = """
+
+def generate(*arguments, _generate=generate, **keywords):
+    if _TYPES_TO_RESTORE:  # a training script calls this without `evaluate`
+        _restore_types(arguments[2])
+    return _generate(*arguments, **keywords)
+"""
 
 
 @dataclass(frozen=True)
@@ -64,12 +82,21 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
         model="_adapt(model)" if wrapper.adapter else "model",
         clip="" if wrapper.highest_loss is None else f".clip(max={wrapper.highest_loss!r})",
         data=data,
+        restorer=_write_restorer(evaluator),
+        own_data=", _restore_types(data)" if evaluator.restored_types else data,
         result=_write_result(wrapper, f"_scaled_losses(model, rng{data})"),
     )
     source = own.replace(DECLARATION, "").replace(GOAL_DECLARATION, "").rstrip() + added
     declaration = DECLARATION if wrapper.scale.goal is None else GOAL_DECLARATION
     # Imports from `__future__` must come first, and take their line with them.
     return "".join([*FUTURE.findall(source), f"{declaration}\n", FUTURE.sub("", source)]).encode()
+
+
+def _write_restorer(evaluator: OwnFile) -> str:
+    if not evaluator.restored_types:
+        return ""
+    restorer = RESTORE_TYPES.format(types=dict(evaluator.restored_types))
+    return restorer + RESTORE_FOR_TRAINING if evaluator.find_function("generate") else restorer
 
 
 def _write_result(wrapper: Wrapper, losses: str) -> str:

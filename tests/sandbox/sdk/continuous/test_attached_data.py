@@ -1,0 +1,59 @@
+"""Arrays in `data=` mean the same to operators and contributors as to the owner, who is told that they are public."""
+
+import numpy as np
+import pytest
+import torch
+from torch import nn
+
+import zarathustra
+from tests.kit.continuous import create
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.sdk.publishing.folders import load_project
+
+MASKED = """
+SAMPLES = 32
+
+def generate(rng, n, data):
+    x = rng.normal(size=(n, 2))
+    return x, 0 * x[:, 0] + (data["values"][data["mask"]] + 0.5 - 2**24).sum()
+"""
+MASK = np.array([False, False, True])
+VALUES = 2.0**24 + np.array([0, 2, 8])  # float32 holds these, but would round the sum with 0.5
+DOUBLED = """
+def evaluate(model, rng, data):
+    return (model(rng.normal(size=(32, 2))) - 2 * data["number"]) ** 2
+"""
+
+
+def build_zero():
+    module = nn.Linear(2, 1, bias=False)
+    nn.init.zeros_(module.weight)
+    return module
+
+
+@pytest.mark.parametrize(("mask", "goal"), [(MASK, 0.1), (torch.tensor(MASK), None)], ids=["array", "tensor, no goal"])
+def test_masks_and_doubles_keep_their_types(tmp_path, mask, goal):
+    draft = create(tmp_path, build_zero(), MASKED, data={"values": VALUES, "mask": mask}, metric="mae", goal=goal)
+
+    assert draft.operator_score == pytest.approx(8.5, rel=1e-4)
+    assert zarathustra.generate_data(tmp_path / "project", 2)[1].tolist() == [8.5, 8.5]
+
+
+@pytest.mark.parametrize(("number", "overflows"), [(3, False), (100, True)])
+def test_owner_is_warned_if_wider_integers_change_the_result(tmp_path, number, overflows):
+    draft = create(tmp_path, build_zero(), DOUBLED, data={"number": np.int8([number])})
+
+    assert draft.operator_score == pytest.approx((2 * number) ** 2, rel=1e-4)
+    assert any("data['number'] (int8)" in warning for warning in draft.warnings) == overflows
+
+
+def test_creation_and_publishing_warn_of_memorizing(tmp_path):
+    draft = create(tmp_path, build_zero(), DOUBLED, data={"number": np.float32([3])})
+
+    for warnings in (draft.warnings, load_project(tmp_path / "project").warnings):
+        assert any("memorize" in warning and "create_competition" in warning for warning in warnings)
+
+
+def test_size_error_names_the_stored_type_of_integers(tmp_path):
+    with pytest.raises(zarathustra.Invalid, match="stored as int64"):
+        create(tmp_path, build_zero(), DOUBLED, data={"number": np.zeros(MAX_DATA_BYTES // 8, np.int8)})

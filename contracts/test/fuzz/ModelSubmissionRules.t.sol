@@ -141,12 +141,12 @@ contract ModelSubmissionRulesTest is Test {
         total = uint96(bound(total, 1, type(uint96).max));
         signed = uint96(bound(signed, 0, total));
         FeeParts memory parts = _split(fee, signed, total, hasAggregator);
-        uint256 tenth = hasAggregator ? uint256(fee) * 10 / 100 : 0;
-        uint256 toAttesters = uint256(fee) - uint256(fee) * 40 / 100 - tenth;
-        assertEq(parts.performer, uint256(fee) * 40 / 100);
+        uint256 quarter = hasAggregator ? uint256(fee) * 25 / 100 : 0;
+        uint256 toAttesters = uint256(fee) - uint256(fee) * 25 / 100 - quarter;
+        assertEq(parts.performer, uint256(fee) * 25 / 100);
         // The share is kept in 32 bits: it rounds down by less than one part in 2³² − 1, then to a whole unit.
-        assertLe(parts.aggregator, tenth * signed / total);
-        assertLe(tenth * signed / total, parts.aggregator + tenth / type(uint32).max + 1);
+        assertLe(parts.aggregator, quarter * signed / total);
+        assertLe(quarter * signed / total, parts.aggregator + quarter / type(uint32).max + 1);
         assertEq(parts.attesters, toAttesters * signed / total);
         assertEq(uint256(parts.performer) + parts.aggregator + parts.attesters + parts.unearned, fee);
         if (signed == total) assertEq(parts.unearned, 0);

@@ -67,7 +67,7 @@ contract WholeFlowTest is FlowTest {
     function test_absent_signers_share_goes_to_the_treasury_not_the_owner() public {
         createProject(defaultProject());
         decideInTurn(start(0, 0), 0, 3, true); // the aggregator's part is scaled too
-        uint256 unearned = FEE / 10 / 3 + FEE / 2 / 3;
+        uint256 unearned = FEE / 4 / 3 + FEE / 2 / 3;
         assertEq(submissions.getProject(1).budgetFree, BUDGET - FEE);
         assertEq(creditOf(treasury), unearned);
         withdraw(treasury);

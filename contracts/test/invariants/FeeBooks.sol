@@ -86,17 +86,17 @@ abstract contract FeeBooks is MarketBooks {
         }
     }
 
-    /// @dev Split a fee: 40 % for the performer, 10 % times the signed share for an in-turn aggregator, and the rest
+    /// @dev Split a fee: 25 % for the performer, 25 % times the signed share for an in-turn aggregator, and the rest
     ///      for the attesters by stake.
     function noteFee(Post memory post, uint256 signed) private returns (uint256 unearned, uint256 promised) {
         uint256 fee = books[post.projectId].fee;
         Parts memory parts;
         parts.total = seals[post.version].total;
-        parts.performer = fee * 40 / 100;
+        parts.performer = fee / 4;
         parts.attesters = fee - parts.performer;
         if (post.hasTurn) {
-            parts.attesters -= fee / 10;
-            parts.aggregator = (fee / 10) * (signed * WHOLE / parts.total) / WHOLE;
+            parts.attesters -= fee / 4;
+            parts.aggregator = (fee / 4) * (signed * WHOLE / parts.total) / WHOLE;
         }
         unearned = fee - parts.performer - parts.aggregator - parts.attesters * signed / parts.total;
         uint256 number = dues.length;

@@ -122,9 +122,9 @@ contract FakeAttestationCenter {
         modelSubmission.payOperator(receiver, shares);
     }
 
-    /// @dev What is left of a fee after the performer's 40 % and, if it had its turn, the aggregator's 10 %.
+    /// @dev What is left of a fee after the performer's 25 % and, if it had its turn, the aggregator's 25 %.
     function attestersOf(uint256 fee, bool isAggregatorPaid) public pure returns (uint256) {
-        return fee - fee * 40 / 100 - (isAggregatorPaid ? fee * 10 / 100 : 0);
+        return fee - fee / 4 - (isAggregatorPaid ? fee / 4 : 0);
     }
 
     function requests() external view returns (TaskRequest[] memory) {

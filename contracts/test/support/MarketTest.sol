@@ -64,11 +64,11 @@ abstract contract MarketTest is Test {
     int64 internal constant MIN_GAIN = 1_000;
     int64 internal constant WORSE_TOLERANCE = 500;
 
-    // FEE = 1,003 when the whole set signs and the poster has its turn: 40 % and 10 % round down.
+    // FEE = 1,003 when the whole set signs and the poster has its turn: both quarters round down.
     uint96 internal constant TOTAL = 100;
-    uint96 internal constant PERFORMER_FEE = 401;
-    uint96 internal constant AGGREGATOR_FEE = 100;
-    uint96 internal constant ATTESTERS_FEE = 502;
+    uint96 internal constant PERFORMER_FEE = 250;
+    uint96 internal constant AGGREGATOR_FEE = 250;
+    uint96 internal constant ATTESTERS_FEE = 503;
 
     string internal constant ARCHITECTURE = "bafyarchitecture";
     string internal constant INITIAL = "bafyinitial";

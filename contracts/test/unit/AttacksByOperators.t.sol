@@ -185,8 +185,8 @@ contract AttacksByOperatorsTest is CenterTest {
 
         uint256 fair = earnedBySigning(0);
         uint256 greedy = earnedBySigning(1);
-        assertEq(fair, FEE / 10 + FEE / 2 / 3);
-        assertEq(greedy, FEE / 10 * 2 / 3 + FEE / 2 / 3);
+        assertEq(fair, FEE / 4 + FEE / 2 / 3);
+        assertEq(greedy, FEE / 4 * 2 / 3 + FEE / 2 / 3);
         assertLe(greedy, fair);
     }
 
@@ -196,8 +196,8 @@ contract AttacksByOperatorsTest is CenterTest {
         submit(0, evaluationOf(tasks[0], 0), ALL, true);
         submit(0, evaluationOf(tasks[1], 0), 3, true);
         center.claim(operatorOf(0), 2);
-        assertEq(earnedBySigning(0), FEE * 6 / 10 / 3);
-        assertEq(earnedBySigning(1), FEE * 6 / 10 / 3);
+        assertEq(earnedBySigning(0), FEE * 3 / 4 / 3);
+        assertEq(earnedBySigning(1), FEE * 3 / 4 / 3);
     }
 
     // ---- steps

@@ -144,7 +144,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         FeeShare[] memory shares = new FeeShare[](1);
         shares[0] = FeeShare(projectId, true, true, type(uint32).max, 30, TOTAL);
         vm.expectEmit(address(market));
-        emit IModelSubmission.Credited(attester, COIN, 150 + PERFORMER_FEE + AGGREGATOR_FEE); // 502 × 30 %
+        emit IModelSubmission.Credited(attester, COIN, 150 + PERFORMER_FEE + AGGREGATOR_FEE); // 503 × 30 %
         center.payOperator(attester, shares);
     }
 
@@ -164,14 +164,14 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         shares[1] = attesterShare(inToken, false, 30);
         shares[2] = attesterShare(inCoin, true, 7);
         vm.expectEmit(address(market));
-        emit IModelSubmission.Credited(attester, COIN, 150); // 502 × 30 %
+        emit IModelSubmission.Credited(attester, COIN, 150); // 503 × 30 %
         vm.expectEmit(address(market));
-        emit IModelSubmission.Credited(attester, address(token), 180); // 602 × 30 %
+        emit IModelSubmission.Credited(attester, address(token), 225); // 753 × 30 %
         vm.expectEmit(address(market));
-        emit IModelSubmission.Credited(attester, COIN, 35); // 502 × 7 %
+        emit IModelSubmission.Credited(attester, COIN, 35); // 503 × 7 %
         center.payOperator(attester, shares);
         assertEq(market.creditOf(attester, COIN), 185);
-        assertEq(market.creditOf(attester, address(token)), 180);
+        assertEq(market.creditOf(attester, address(token)), 225);
         assertSolvent();
     }
 

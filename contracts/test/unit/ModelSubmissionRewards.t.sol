@@ -27,7 +27,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
         assertEq(creditOf(alice), BOND + MAX_REWARD);
         _improve(1_000, 1_000); // also without a gain over the baseline
         assertEq(creditOf(alice), 2 * (BOND + MAX_REWARD));
-        assertEq(market.getProject(projectId).rewardsPaid, 0); // counted for LINEAR alone
+        assertEq(market.getProject(projectId).rewardsPaid, 0); // not counted for FIXED
         assertSolvent();
     }
 

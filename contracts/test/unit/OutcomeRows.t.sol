@@ -197,10 +197,10 @@ abstract contract OutcomeRows is MarketTest {
     }
 
     function _certified(uint256 way) private pure returns (Certified memory) {
-        if (way == 0) return Certified(true, [uint96(50), 30, 20], [uint256(251), 150, 100], 100, 0, 1);
-        if (way == 1) return Certified(false, [uint96(50), 30, 20], [uint256(301), 180, 120], 0, 0, 1);
-        if (way == 2) return Certified(true, [uint96(33), 27, 20], [uint256(165), 135, 100], 80, 121, 1);
-        return Certified(false, [uint96(33), 27, 20], [uint256(198), 162, 120], 0, 121, 1);
+        if (way == 0) return Certified(true, [uint96(50), 30, 20], [uint256(251), 150, 100], 250, 0, 2);
+        if (way == 1) return Certified(false, [uint96(50), 30, 20], [uint256(376), 225, 150], 0, 0, 2);
+        if (way == 2) return Certified(true, [uint96(33), 27, 20], [uint256(165), 135, 100], 200, 151, 2);
+        return Certified(false, [uint96(33), 27, 20], [uint256(248), 203, 150], 0, 151, 1);
     }
 
     function _verdictBy(Certified memory certified, Numbers memory numbers)

@@ -221,4 +221,4 @@ def test_command_line_writes_the_same_competition(tmp_path, monkeypatch):
     result = CliRunner().invoke(cli, command)
     assert "Scores on 1,000 hidden rows" in result.output, result.output
     draft = create(Path("api"), loss=cross_entropy, metric="NLL")
-    assert load_project(Path("cli")).artefacts.evaluator == draft.artefacts.evaluator
+    assert json.loads(load_project(Path("cli")).artefacts.evaluator) == json.loads(draft.artefacts.evaluator)

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from zarathustra.core.aggregation.rules import Rules
-from zarathustra.operator.wiring import OperatorSettings
+from zarathustra.operator.wiring import GasSettings, OperatorSettings
 from zarathustra.runtime.settings import setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(OperatorSettings):
+class Settings(GasSettings, OperatorSettings):
     data_dir: Path = setting("folder for the local state table; if lost, it is recovered from the changelog topic")
     takeover_blocks: int = setting("blocks to wait before posting a certificate out of turn", default=10)
     collect_blocks: int = setting(

@@ -92,7 +92,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 "readiness": lambda: watch_recovery(fold, runtime),
                 "liveness": lambda: watch_progress(fold, runtime),
                 "changelog": lambda: watch_changelog(settings.bus_access, signer.operator_id, runtime.stop),
-                "probes": lambda: run_probe_loop({"bus": probe_bus(bus.consumer)}, runtime),
+                "probes": lambda: run_probe_loop({"bus": probe_bus(bus.consumer, settings.bus_access)}, runtime),
             },
         )
 
@@ -140,7 +140,9 @@ def build_poster(
 
     Only the elected leader among the replicas runs the job, because they all send from the same account.
     """
-    sender = build_task_sender(chain, key, bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds)
+    sender = build_task_sender(
+        chain, key, bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds, max_fee=settings.max_fee
+    )
     filer = ConflictFiler(
         FilerPorts(chain.reader, sender, chain.clock, chain.deployment),
         runtime.metrics,

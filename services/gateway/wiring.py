@@ -22,6 +22,7 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.chain.recent_blocks import RecentBlocks
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.legacy.upload_service.pinning import Pinner
@@ -64,13 +65,14 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients) -> None:
     """Serve peers and users on the public port, and the operator's own services on the private one."""
     rpc, deployment, writer, header = clients.rpc, clients.deployment, clients.writer, settings.client_address_header
+    recent = RecentBlocks(rpc, deployment, runtime.now_ms)  # not for uploads, whose senders may know a newer block
     async with (
         # An operator without a gateway keeps its reports in a store of its own.
         Fetcher(list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)) as reports,
         open_exchange(
-            settings, runtime, rpc, deployment, artefacts=reports, writer=writer, address_header=header
+            settings, runtime, recent, deployment, artefacts=reports, writer=writer, address_header=header
         ) as exchange,
-        open_replicator(settings, runtime, rpc, deployment, exchange.peers, writer) as (replicator, catalog),
+        open_replicator(settings, runtime, recent, deployment, exchange.peers, writer) as (replicator, catalog),
     ):
         own, quotas = OwnFiles(replicator), build_quotas(settings)
         uploads = UploadHandlers(

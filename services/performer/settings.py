@@ -6,13 +6,14 @@ from pathlib import Path
 
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.operator.service import TaskServiceSettings
+from zarathustra.operator.wiring import GasSettings
 from zarathustra.runtime.settings import Secret, setting
 
 _FORMAT = re.compile(f"{EXACT}|{FLOAT32}|[a-z]+/[0-9]+")  # accepts newer formats, to survive a rollback
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(TaskServiceSettings):
+class Settings(GasSettings, TaskServiceSettings):
     # The keeper needs its own key, because the aggregator manages the nonces of the operator's signing key.
     keeper_key_file: Path | None = setting(
         "web3 v3 keystore of a separate, funded account for the keeper; if unset, no keeper runs", default=None

@@ -104,7 +104,9 @@ def build_keeper(
 ) -> Keeper:
     """Build the keeper, which sends maintenance transactions with `key`."""
     chain = parts.chain
-    sender = build_task_sender(chain, key, parts.bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds)
+    sender = build_task_sender(
+        chain, key, parts.bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds, max_fee=settings.max_fee
+    )
     ports = KeeperPorts(
         reader=chain.reader,
         market=MarketReader(chain.rpc, chain.deployment),

@@ -9,6 +9,7 @@ from aiohttp import web
 
 from services.signer.handlers import VoteSigningHandler
 from services.signer.settings import Settings
+from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics
 from zarathustra.bus.topics import group_name
 from zarathustra.chain.deployments.deployment import load_record
@@ -36,10 +37,12 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         shared = SharedSigner(signer, candidate.lease)
         routes = VoteSigningHandler(shared, runtime.metrics).build_routes(signer_path(domain, signer.operator_id))
         async with serve_votes(routes, settings.signer_listen, settings.certificates):
-            await serve(runtime, settings.http_listen, build_jobs(runtime, candidate, shared))
+            await serve(runtime, settings.http_listen, build_jobs(runtime, candidate, shared, settings.bus_access))
 
 
-def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> dict[str, Job]:
+def build_jobs(
+    runtime: Runtime, candidate: Candidate, signer: SharedSigner, access: BusAccess | None = None
+) -> dict[str, Job]:
     """Build the signer's leader election and health check jobs. `signer` must use the lease of `candidate`."""
 
     async def idle_while_leader(over: asyncio.Event) -> None:
@@ -47,7 +50,7 @@ def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> 
 
     return {
         "lease": lambda: run_in_terms(signer, candidate, "signer", idle_while_leader),
-        "probes": lambda: run_probe_loop({"bus": probe_bus(candidate.consumer)}, runtime),
+        "probes": lambda: run_probe_loop({"bus": probe_bus(candidate.consumer, access)}, runtime),
     }
 
 

@@ -80,6 +80,14 @@ class _FixedFields(NamedTuple):
     kind: TaskKind = TaskKind.OTHER
 
 
+class _RecentSet(NamedTuple):
+    """An operator set that a reorg could still replace, and the latest head that is known to have it."""
+
+    operators: OperatorSet
+    sealed_at: BlockNumber
+    seen_at: Header
+
+
 class ChainTaskReader:
     """The production `port.TaskReader`: reads tasks and operator sets over JSON-RPC. Safe for concurrent use."""
 
@@ -95,6 +103,7 @@ class ChainTaskReader:
         self._open_tasks = OpenTasks(rpc, deployment)
         self._pace = Pace()
         self._sets: dict[SetVersion, OperatorSet] = {}  # one per sealed version: hundreds a year
+        self._recent_sets: dict[SetVersion, _RecentSet] = {}
         self._inputs = BoundedDict[bytes, _FixedFields](MAX_REMEMBERED_INPUTS)  # keyed by the input's root hash
 
     async def fetch_block_number(self) -> BlockNumber:
@@ -137,12 +146,20 @@ class ChainTaskReader:
             return known
 
         head = await fetch_head(self._rpc)
+        has_slots = self._rpc.get_slot_wait() is not None  # as on Ethereum, where each read costs credits
+        recent = self._recent_sets.get(version) if has_slots else None
+        if recent is None or recent.seen_at.block_hash not in (head.block_hash, head.parent_hash):
+            recent = await self._read_set(version, head)
+        self._recent_sets[version] = recent._replace(seen_at=head)
+        if head.number - recent.sealed_at >= CACHE_DEPTH:
+            self._sets[version] = self._recent_sets.pop(version).operators
+        return recent.operators
+
+    async def _read_set(self, version: SetVersion, head: Header) -> _RecentSet:
         sealed = await self._fetch_sealed_set(version, head)
         with validate_results(lambda result: _parse_set(parse_data(result), version, sealed)):
             operators = _parse_set(await fetch_code(self._rpc, sealed.pointer, head.block_hash), version, sealed)
-        if head.number - sealed.sealed_at >= CACHE_DEPTH:
-            self._sets[version] = operators
-        return operators
+        return _RecentSet(operators, sealed.sealed_at, head)
 
     async def fetch_latest_version(self) -> SetVersion:
         """Return the version of the newest on-chain snapshot of the operator set, or 0 if there is none."""

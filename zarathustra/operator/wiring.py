@@ -17,11 +17,12 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.chain.sending.transactions import Intent, Sender
+from zarathustra.chain.recent_blocks import RecentBlocks
+from zarathustra.chain.sending.transactions import DEFAULT_MAX_FEE, Intent, Sender
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import BlockNumber
+from zarathustra.core.types import BlockNumber, Wei
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.lifecycle import Runtime
@@ -32,6 +33,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
 
 CHAIN: Final = "chain"  # the name in /readyz
+GWEI: Final = 10**9
 REMEMBERED_HEADS: Final = 16  # nodes at different heights may alternate, which must not count as a new block
 
 
@@ -44,7 +46,9 @@ class OperatorSettings(BusSettings):
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")
     operator_key_file: Path = setting("web3 v3 keystore of the operator's signing (ECDSA) key")
     operator_key_password: Secret = setting("password of that keystore")
-    poll_seconds: float = setting("average interval between polls for the chain head during work", default=2.0)
+    poll_seconds: float = setting(
+        "interval between polls for the chain head during work; on Ethereum, only while a block is late", default=2.0
+    )
     max_head_seconds: float = setting("time without a new block after which the service is not ready", default=300.0)
     retry_delay_ms: int = setting("delay before the first retry of a failed record", default=1_000)
     log_level: str = setting("minimum log level", default="INFO")
@@ -54,6 +58,23 @@ class OperatorSettings(BusSettings):
     def watches_events(self) -> bool:
         """Whether the service finds its work on chain, and so must check for contract events while it is idle."""
         return False
+
+
+@dataclass(frozen=True, kw_only=True)
+class GasSettings:
+    """Settings of the services that send transactions."""
+
+    max_gas_gwei: float = setting(
+        "highest gas price that a transaction offers; it is not mined while gas costs more",
+        default=DEFAULT_MAX_FEE / GWEI,
+    )
+
+    @property
+    def max_fee(self) -> Wei:
+        return Wei(round(self.max_gas_gwei * GWEI))
+
+    def list_contradictions(self) -> list[str]:
+        return [] if self.max_fee > 0 else ["MAX_GAS_GWEI must be above 0"]
 
 
 @dataclass(frozen=True)
@@ -80,11 +101,13 @@ async def open_chain(settings: OperatorSettings, runtime: Runtime) -> AsyncItera
 
 def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployment: Deployment) -> OperatorChain:
     """Build an `OperatorChain` on an open RPC client."""
-    rpc = BatchingRpc(rpc)
+    rpc = RecentBlocks(BatchingRpc(rpc), deployment, runtime.now_ms)
     reader = ChainTaskReader(rpc, deployment)
     watch = HeadWatch(HeadAge(rpc, runtime).fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
     check = partial(fetch_has_events, rpc, deployment) if settings.watches_events else None
-    clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds, fetch_has_events=check)
+    clock = BlockClock(
+        watch.fetch, poll_seconds=settings.poll_seconds, fetch_has_events=check, get_slot_wait=rpc.get_slot_wait
+    )
     runtime.metrics.gauge("head_block", "Latest block number on the operator's RPC node").set_function(
         lambda: clock.latest
     )
@@ -107,14 +130,14 @@ class HeadAge:
     """Exports the age of the polled head. A node that is late still delivers new blocks, so only their age shows it."""
 
     def __init__(self, rpc: Rpc, runtime: Runtime) -> None:
-        self._rpc = rpc
+        self._poll = rpc.poll_head if isinstance(rpc, RecentBlocks) else partial(fetch_head, rpc)
         self._now_ms = runtime.now_ms
         self._timestamp_s = runtime.now_ms() // 1000
         self._age = runtime.metrics.gauge("head_age_seconds", "Age of the latest known block at the last poll")
 
     async def fetch_block_number(self) -> BlockNumber:
         try:
-            head = await fetch_head(self._rpc)
+            head = await self._poll()
             self._timestamp_s = head.timestamp_s
             return head.number
         finally:
@@ -155,7 +178,13 @@ class HeadWatch:
 
 
 def build_task_sender(
-    chain: OperatorChain, key: EcdsaSecretKey, lease: Lease, runtime: Runtime, *, poll_seconds: float
+    chain: OperatorChain,
+    key: EcdsaSecretKey,
+    lease: Lease,
+    runtime: Runtime,
+    *,
+    poll_seconds: float,
+    max_fee: Wei = DEFAULT_MAX_FEE,
 ) -> ChainTaskSender:
     """Build a transaction sender for a key that replicas share. It broadcasts only while this replica is leader."""
 
@@ -164,7 +193,12 @@ def build_task_sender(
         runtime.log.info("Transaction signed", sender=intent.sender, nonce=intent.nonce)
 
     sender = Sender(
-        chain.rpc, key.reveal(), chain_id=chain.deployment.chain_id, on_intent=confirm_leadership, poll_s=poll_seconds
+        chain.rpc,
+        key.reveal(),
+        chain_id=chain.deployment.chain_id,
+        on_intent=confirm_leadership,
+        poll_s=poll_seconds,
+        max_fee=max_fee,
     )
     return ChainTaskSender(sender, chain.deployment, curve=load_backend(FAST))
 

@@ -5,6 +5,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from zarathustra.bus.kafka.access import BusAccess
+from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.bus.port import Consumer
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -23,15 +25,27 @@ class Probe:
     reason: Reason
 
 
-def probe_bus(consumer: Consumer) -> Probe:
-    """Build a Kafka health check that fetches a committed offset. It always passes if no partition is assigned."""
+def probe_bus(consumer: Consumer, access: BusAccess | None = None) -> Probe:
+    """Build a Kafka health check that fetches a committed offset.
+
+    A replica on standby has no partition. It connects to a broker with `access`, and without that it always passes.
+    """
 
     async def ask() -> None:
         partitions = sorted(consumer.get_assignment())
         if partitions:
             await consumer.fetch_committed(partitions[0])
+        elif access is not None:
+            await _ping_broker(access)
 
     return Probe(ask, Reason.BUS_UNREACHABLE)
+
+
+async def _ping_broker(access: BusAccess) -> None:
+    try:
+        await fetch_broker_count(access)
+    except Exception as error:  # a broker that is starting causes all kinds, and none may end the service
+        raise Retry(Reason.BUS_UNREACHABLE, "no broker responds", error=str(error)) from error
 
 
 async def run_probe_loop(probes: Mapping[str, Probe], runtime: Runtime, *, pause_s: float = PROBE_PAUSE_S) -> None:

@@ -43,6 +43,7 @@ from zarathustra.telemetry.log import get_logger
 
 REORG_BLOCKS: Final = 128  # read again after a reorg
 AUDIT_SECONDS: Final = 60.0  # between reads of one unfinished project, which can end or lose a log without an event
+SLOT_AUDIT_SECONDS: Final = 300.0  # instead, on Ethereum, where each read costs credits
 READS_PER_REFRESH: Final = 16
 SEARCHES_PER_REFRESH: Final = 4
 SEARCH_BACKOFF: Final = Backoff(1.0, 6 * 3_600.0)
@@ -207,7 +208,8 @@ class ChainCatalog:
         if get_time() >= self._next_audit:
             unfinished = self._list_unfinished()
             self._stale.update([one for one in self._read_at if one in unfinished][:1])
-            self._next_audit = get_time() + AUDIT_SECONDS
+            has_slots = self._rpc.get_slot_wait() is not None
+            self._next_audit = get_time() + (SLOT_AUDIT_SECONDS if has_slots else AUDIT_SECONDS)
         for project_id in heapq.nsmallest(READS_PER_REFRESH, self._stale):
             self._note_state(project_id, await reader.fetch_state(project_id), head.number)
             self._stale.remove(project_id)

@@ -21,11 +21,11 @@ from zarathustra.bus.kafka.member import KafkaConsumer, KafkaProducer
 from zarathustra.bus.port import Consumer, Producer
 from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.gateways import GatewaysReader
-from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.chain.recent_blocks import RecentBlocks
 from zarathustra.core.digests import Domain
-from zarathustra.core.types import OperatorId
+from zarathustra.core.types import BlockNumber, OperatorId
 from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import fetch_directory
 from zarathustra.gateways.handshake import Handshake
@@ -62,7 +62,7 @@ class Exchange:
 async def open_exchange(
     settings: RecordSettings,
     runtime: Runtime,
-    rpc: Rpc,
+    rpc: RecentBlocks,
     deployment: Deployment,
     *,
     artefacts: ArtefactReader,
@@ -72,8 +72,7 @@ async def open_exchange(
     """Open the client for peers. `artefacts` and `writer` are the site's own store. Kafka need not be up yet."""
     domain = Domain(deployment.chain_id, deployment.attestation_center)
     reader, own = ChainTaskReader(rpc, deployment), frozenset(OperatorId(one) for one in settings.operators)
-    check = partial(fetch_has_events, rpc, deployment)
-    clock = BlockClock(reader.fetch_block_number, poll_seconds=settings.poll_seconds, fetch_has_events=check)
+    clock = build_clock(rpc, deployment, settings.poll_seconds)
     fetch = partial(fetch_directory, reader, GatewaysReader(rpc, deployment).fetch_urls)
     async with GatewayClient(domain, networks=settings.parse_peer_networks()) as client:
         peers = Peers(fetch, client, own, runtime)
@@ -91,6 +90,14 @@ async def open_exchange(
             exchange.routes.append(RecordRoutes(site, address_header).build_route())
             exchange.jobs.update(build_record_jobs(site, peers, clock, ports))
         yield exchange
+
+
+def build_clock(rpc: RecentBlocks, deployment: Deployment, poll_seconds: float) -> BlockClock:
+    async def poll() -> BlockNumber:
+        return (await rpc.poll_head()).number
+
+    check = partial(fetch_has_events, rpc, deployment)
+    return BlockClock(poll, poll_seconds=poll_seconds, fetch_has_events=check, get_slot_wait=rpc.get_slot_wait)
 
 
 def build_record_jobs(site: Site, peers: Peers, clock: BlockClock, ports: Ports) -> Mapping[str, Job]:

@@ -54,6 +54,16 @@ async def test_recently_sealed_set_is_read_again_in_case_of_a_reorg(depth: int, 
     assert node.count_calls("eth_getCode") == reads
 
 
+async def test_recent_set_is_reused_on_ethereum_until_a_reorg(monkeypatch: pytest.MonkeyPatch) -> None:
+    node = make_node(replace(SEALED, sealed_at=BlockNumber(99)), build_blob(*STAKES))
+    monkeypatch.setattr(node.rpc, "get_slot_wait", lambda: 12.0)
+    reader = ChainTaskReader(node.rpc, DEPLOYMENT)
+    for head, reads in ((100, 1), (100, 1), (101, 1), (102, 1), (101, 2)):
+        node.head = head
+        await reader.fetch_operator_set(VERSION)
+        assert node.count_calls("eth_getCode") == reads
+
+
 async def test_set_not_yet_sealed_on_the_node_is_retried() -> None:
     reader = ChainTaskReader(make_node(replace(SEALED, pointer=ZERO_ADDRESS), build_blob(*STAKES)).rpc, DEPLOYMENT)
     with pytest.raises(Retry, match="not sealed"):

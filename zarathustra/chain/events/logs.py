@@ -320,7 +320,8 @@ async def _fetch_with_pruning_probe(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, pace: Pace
 ) -> tuple[Log, ...]:
     """Fetch a range's logs, with an extra query that detects a pruned node if the provider supports it."""
-    witness = await _find_block_with_logs(rpc, first, last, pace) if pace.is_witnessed else None
+    needs_probe = pace.is_witnessed and rpc.may_have_pruned(first)
+    witness = await _find_block_with_logs(rpc, first, last, pace) if needs_probe else None
     try:
         return await _fetch_untruncated(rpc, log_filter, first, last, witness)
     except Refused as error:

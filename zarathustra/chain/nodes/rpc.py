@@ -99,6 +99,14 @@ class Rpc(Protocol):
         """Require that reads of the latest state come from a node that has this block. By default, do nothing."""
         return
 
+    def get_slot_wait(self) -> float | None:
+        """Return the seconds until the next block is due, or None if that is unknown, as it is by default."""
+        return None
+
+    def may_have_pruned(self, number: BlockNumber) -> bool:
+        """Return whether a block may be old enough for the node to have deleted its logs."""
+        return True
+
 
 def ignore_request(_method: str, _host: str, _seconds: float, _is_success: bool) -> None:
     """Default request observer, which does nothing."""

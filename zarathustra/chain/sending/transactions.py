@@ -393,7 +393,7 @@ class Sender:
     async def _wait_for_poll(self) -> None:
         """Sleep until the next poll. All pending transactions share one timer, so that their requests are batched."""
         if self._pause is None or self._pause.done():
-            self._pause = asyncio.create_task(asyncio.sleep(self._poll_s))
+            self._pause = asyncio.create_task(asyncio.sleep(max(self._poll_s, self._rpc.get_slot_wait() or 0)))
         await asyncio.wait({self._pause})  # unlike a plain await, a cancelled caller does not cancel the timer
 
     async def _check_progress(self, flight: Flight) -> Mined | None:

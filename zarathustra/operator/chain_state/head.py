@@ -2,7 +2,7 @@
 
 Hosted RPC providers charge for every request, so the clock has two modes:
 
-    awake   It polls about every `poll_seconds`, and announces every new head.
+    awake   It announces every new head. It polls once per slot on Ethereum, and elsewhere about every `poll_seconds`.
     idle    After AWAKE_SECONDS without work, it polls every IDLE_BLOCKS. If it can check for contract events, it
             announces a head only after an event, on request, or after QUIET_BLOCKS. Code that waits for a block
             therefore rests too. An event that the check misses delays work until then, but loses none.
@@ -27,6 +27,7 @@ LOWER_LOOKS: Final = 8  # consecutive polls before a lower head is accepted: loa
 LOOKS_WHEN_DUE: Final = 8  # polling is this much faster when a block is due
 SLOWDOWN_UNTIL_DUE: Final = 3  # and this much slower until then
 AWAKE_SECONDS: Final = 300.0
+AWAKE_SLOT_SECONDS: Final = 60.0  # instead, on Ethereum, whose reorgs are short and whose providers charge
 IDLE_BLOCKS: Final = 5  # by default, a new task waits six blocks for its confirmed seed
 MAX_IDLE_SECONDS: Final = 60.0  # between polls; well below the timeout of the liveness check
 MAX_IDLE_POLLS: Final = 30  # a short `poll_seconds` shortens the idle pause too
@@ -43,7 +44,8 @@ def compute_idle_pause(poll_seconds: float, block_seconds: float) -> float:
 class BlockClock:
     """Tracks the chain head and wakes coroutines that wait for a block. Start `run` as a job of the service.
 
-    It estimates the block time, and polls more often than `poll_seconds` when the next block is due, and less before.
+    `get_slot_wait` says when the next block is due. If it does not know, the clock estimates the block time, and polls
+    more often than `poll_seconds` when the next block is due, and less before.
     """
 
     def __init__(
@@ -52,10 +54,12 @@ class BlockClock:
         *,
         poll_seconds: float,
         fetch_has_events: Callable[[BlockNumber], Awaitable[bool]] | None = None,
+        get_slot_wait: Callable[[], float | None] = lambda: None,
     ) -> None:
         self.latest = BlockNumber(-1)  # at the last poll, whether it was announced or not
         self._fetch = fetch_block_number
         self._fetch_has_events = fetch_has_events
+        self._get_slot_wait = get_slot_wait
         self._poll_seconds = poll_seconds
         self._head = BlockNumber(-1)
         self._lower_polls = 0
@@ -79,6 +83,11 @@ class BlockClock:
     def is_idle(self) -> bool:
         """Whether `head` may be up to QUIET_BLOCKS old."""
         return not self._awake.is_set()
+
+    @property
+    def has_slots(self) -> bool:
+        """Whether the blocks come in Ethereum's slots."""
+        return self._get_slot_wait() is not None
 
     async def run(self, stop: asyncio.Event) -> None:
         """Poll the block number until `stop` is set. Failures are logged and retried at the next poll."""
@@ -183,7 +192,8 @@ class BlockClock:
     def _rest_if_due(self) -> None:
         """Become idle after AWAKE_SECONDS without work, and estimate the block time from that period."""
         since_s, block = self._since
-        if (seconds := get_time() - since_s) >= AWAKE_SECONDS and self.latest > block:
+        awake_seconds = AWAKE_SLOT_SECONDS if self.has_slots else AWAKE_SECONDS
+        if (seconds := get_time() - since_s) >= awake_seconds and self.latest > block:
             self._block_seconds = seconds / (self.latest - block)
             self._since = get_time(), self.latest
             self._seen_at.clear()
@@ -201,10 +211,13 @@ class BlockClock:
     def _choose_idle_pause(self) -> float:
         if self._failure is not None:  # the service is not ready until a poll succeeds
             return self._poll_seconds
-        return compute_idle_pause(self._poll_seconds, self._block_seconds)
+        block_seconds = ETHEREUM_BLOCK_SECONDS if self.has_slots else self._block_seconds
+        return compute_idle_pause(self._poll_seconds, block_seconds)
 
     def _choose_pause(self, now_s: float) -> float:
         """Return the time until the next poll."""
+        if (slot_wait := self._get_slot_wait()) is not None:
+            return max(slot_wait, self._poll_seconds)
         if len(self._seen_at) < 2:
             return self._poll_seconds
         first, last = self._seen_at[0], self._seen_at[-1]

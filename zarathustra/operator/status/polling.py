@@ -10,6 +10,7 @@ from zarathustra.runtime.stopping import cancel_on_stop, pause
 
 PAUSE_S: Final = 60.0
 IDLE_PAUSES: Final = 10  # between reads while the service is idle
+SLOT_SLOWDOWN: Final = 3  # on Ethereum, where a task takes minutes and each read costs credits
 
 
 async def poll_status(
@@ -24,7 +25,7 @@ async def poll_status(
             except (Retry, Invalid) as error:  # a metric must not stop the service
                 runtime.log.warning("Status not read", subject=subject, reason=error.reason.code, error=str(error))
             for _ in range(IDLE_PAUSES):
-                await pause(runtime.stop, pause_s)
+                await pause(runtime.stop, SLOT_SLOWDOWN * pause_s if clock.has_slots else pause_s)
                 if not clock.is_idle:
                     break
 

@@ -109,3 +109,14 @@ async def test_long_outage_does_not_put_waiting_work_to_sleep(node: Node, clock:
     await asyncio.sleep(AWAKE_SECONDS + BLOCK_S)
     node.failing, head = set(), node.head
     assert await clock.wait_for_next() <= head + 1
+
+
+def test_clock_on_ethereum_rests_after_a_minute_without_work() -> None:
+    async def play() -> None:
+        clock = BlockClock(Node().fetch_head, poll_seconds=2, get_slot_wait=lambda: BLOCK_S)
+        running = asyncio.create_task(clock.run(asyncio.Event()))
+        await clock.wait_for(0)
+        assert [await count_blocks_to_next_head(clock) for _ in range(6)] == [1, 1, 1, 1, 1, IDLE_BLOCKS]
+        running.cancel()
+
+    simulate(play())

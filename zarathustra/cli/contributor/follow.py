@@ -45,6 +45,7 @@ from zarathustra.sdk.competitions.entrant.registration import describe_entry_cos
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.sdk.projects.listing import describe_progress
 from zarathustra.sdk.projects.quotes import EntryQuote, fetch_best_offer, quote_submission
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
@@ -150,7 +151,8 @@ def watch(network: Network, project_id: int, index: int, timeout: float | None, 
     place = ProjectId(project_id), SubmissionIndex(index)
 
     async def follow_until_final(reader: Reader) -> Progress:
-        return await follow_progress(lambda: fetch_progress(reader, *place), *place, seconds=timeout, as_json=as_json)
+        fetch = OncePerBlock(reader.rpc, lambda: fetch_progress(reader, *place))
+        return await follow_progress(fetch, *place, seconds=timeout, as_json=as_json)
 
     progress = read(network, follow_until_final)
     if as_json:

@@ -24,6 +24,7 @@ from zarathustra.sdk.competitions.entrant.entrant_warnings import find_missing_t
 from zarathustra.sdk.competitions.entrant.positions import fetch_registration
 from zarathustra.sdk.competitions.entrant.registration import choose_payer
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.scoring import fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.contributor import find_submission
@@ -226,7 +227,7 @@ async def follow_submission(
     if wait is None:
         progress = await retry(fetch, notify)
     else:
-        fetch_patiently = partial(retry, fetch, notify, seconds=wait)
+        fetch_patiently = partial(retry, OncePerBlock(client.reader.rpc, fetch), notify, seconds=wait)
         progress = await follow_progress(fetch_patiently, project_id, index, seconds=wait, as_json=steps.as_json)
     steps.note(status=progress.status)
     is_final = progress.submission.status is SubmissionStatus.FINAL

@@ -12,6 +12,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.project import Project, ProjectStatus, Submission, SubmissionStatus
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.telemetry.log import get_logger
 
 POLL_SECONDS: Final = 1.0
@@ -25,7 +26,7 @@ async def wait_for_project_open(reader: Reader, project_id: ProjectId) -> Projec
     The caller must check the project's status, which may be CANCELLED instead of OPEN.
     """
     return await _poll_until(
-        lambda: reader.market.fetch_project(project_id),
+        OncePerBlock(reader.rpc, lambda: reader.market.fetch_project(project_id)),
         lambda project: project.status not in (ProjectStatus.NONE, ProjectStatus.BASELINE),
     )
 
@@ -41,7 +42,7 @@ async def wait_for_turn(reader: Reader, project_id: ProjectId, index: Submission
         is_hidden = submission.status is SubmissionStatus.COMMITTED
         return not is_hidden or await reader.market.fetch_can_reveal(project_id, index)
 
-    await _poll_until(is_due, bool)
+    await _poll_until(OncePerBlock(reader.rpc, is_due), bool)
 
 
 async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Submission:
@@ -50,14 +51,15 @@ async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: Submiss
     The wait ends eventually, because operators' maintenance jobs (keepers) expire any submission that is stuck.
     """
     return await _poll_until(
-        lambda: reader.market.fetch_submission(project_id, index),
+        OncePerBlock(reader.rpc, lambda: reader.market.fetch_submission(project_id, index)),
         lambda submission: submission.status is SubmissionStatus.FINAL,
     )
 
 
 async def wait_for_time(reader: Reader, timestamp_s: int) -> None:
     """Wait until the timestamp of the chain's latest block reaches a Unix time."""
-    await _poll_until(lambda: fetch_head(reader.rpc), lambda head: head.timestamp_s >= timestamp_s)
+    fetch = OncePerBlock(reader.rpc, lambda: fetch_head(reader.rpc))
+    await _poll_until(fetch, lambda head: head.timestamp_s >= timestamp_s)
 
 
 async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:

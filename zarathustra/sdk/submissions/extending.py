@@ -19,6 +19,7 @@ from zarathustra.core.turn import limit_extensions
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
@@ -52,13 +53,18 @@ class Extender:
 
         Outages are retried.
         """
-        market = self._client.reader.market
-        while True:
-            submission = await retry(lambda: market.fetch_submission(*self._place), self._notify)
-            if submission.status is SubmissionStatus.FINAL:
-                return submission
-            await self.extend_if_due()
+        reader = self._client.reader
+
+        async def read_and_extend() -> Submission:
+            submission = await retry(lambda: reader.market.fetch_submission(*self._place), self._notify)
+            if submission.status is not SubmissionStatus.FINAL:
+                await self.extend_if_due()
+            return submission
+
+        poll = OncePerBlock(reader.rpc, read_and_extend)
+        while (submission := await poll()).status is not SubmissionStatus.FINAL:
             await asyncio.sleep(POLL_SECONDS)
+        return submission
 
     async def extend_if_due(self) -> None:
         """Pay for one more evaluation of the submission, if its last free or prepaid evaluation has begun.

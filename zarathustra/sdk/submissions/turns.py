@@ -12,6 +12,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.turn import Action, Turn, choose_action
 from zarathustra.core.types import SubmissionIndex
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.quotes import fetch_offer
 from zarathustra.sdk.submissions.retrying import retry
@@ -20,14 +21,19 @@ from zarathustra.sdk.submissions.tickets import Ticket
 
 async def wait_for_action(client: Client, ticket: Ticket, index: SubmissionIndex) -> Action:
     """Wait until a submission can be revealed, needs its upload, or is final. RPC outages are retried."""
-    while True:
+
+    async def find_action() -> Action:
         action = choose_action(await retry(lambda: fetch_turn(client.reader, ticket, index)))
-        if action is Action.STOP_CLOCK:
-            with suppress(ZarathustraError):  # the next iteration retries, and keepers do this too
-                await client.market.advance_if_due(ticket.project_id)
-        elif action is not Action.WAIT:
+        if action is not Action.STOP_CLOCK:
             return action
+        with suppress(ZarathustraError):  # the next poll retries, and keepers do this too
+            await client.market.advance_if_due(ticket.project_id)
+        return Action.WAIT
+
+    poll = OncePerBlock(client.reader.rpc, find_action)
+    while (action := await poll()) is Action.WAIT:
         await asyncio.sleep(POLL_SECONDS)
+    return action
 
 
 async def fetch_turn(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> Turn:

@@ -1,0 +1,34 @@
+"""A waiting client reads Ethereum once per block, and any other chain at every poll."""
+
+import asyncio
+
+import pytest
+
+from tests.kit.chain.slot_node import SlotNode
+from tests.kit.simulated_time import now_ms, simulate
+from zarathustra.sdk.network.pacing import OncePerBlock
+
+
+@pytest.mark.parametrize(
+    ("block_seconds", "is_private", "expected_reads"), [(12, False, 52), (12, True, 600), (3, False, 600)]
+)
+def test_ten_minutes_of_polls_see_every_block(block_seconds: int, is_private: bool, expected_reads: int) -> None:
+    async def play() -> None:
+        async def read() -> int:
+            reads.append(len(node.blocks))
+            return reads[-1]
+
+        node, reads = SlotNode(), list[int]()
+        node.keeps_all_logs = is_private
+        mining = asyncio.create_task(node.keep_mining(block_seconds))
+        await asyncio.sleep(60.5)
+        poll = OncePerBlock(node, read, lambda: now_ms() / 1_000)
+        for _ in range(600):
+            assert await poll() >= len(node.blocks) - 1
+            await asyncio.sleep(1)
+        mining.cancel()
+        assert len(reads) == expected_reads
+        assert set(reads) == set(range(reads[0], reads[-1] + 1))
+        assert node.calls.total() <= 10
+
+    simulate(play())

@@ -1,0 +1,53 @@
+"""Limits a waiting client to one read per block on Ethereum, where hosted providers charge for every request."""
+
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Final, Generic, TypeVar
+
+from zarathustra.chain.calls import fetch_head, fetch_header
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.core.errors import Retry
+from zarathustra.core.reorgs import Header
+from zarathustra.core.slots import compute_wait, follows_slots
+from zarathustra.core.types import BlockNumber
+from zarathustra.system.loop_clock import get_time
+
+SAMPLE_BLOCKS: Final = 4  # that must have come in slots
+FIRST_CHECK_SECONDS: Final = 0.5  # a wait that ends at once needs no check
+CHECK_SECONDS: Final = 120.0
+
+T = TypeVar("T")
+
+
+class OncePerBlock(Generic[T]):
+    """Wraps a chain read, and repeats its last result until the next slot's block is due.
+
+    Errors are not repeated. On a chain without Ethereum's slots, every call reads the chain.
+    """
+
+    def __init__(self, rpc: Rpc, fetch: Callable[[], Awaitable[T]], now_s: Callable[[], float] = time.time) -> None:
+        self._rpc = rpc
+        self._fetch = fetch
+        self._now_s = now_s
+        self._slot_block: Header | None = None
+        self._next_check = get_time() + FIRST_CHECK_SECONDS
+        self._expires_at = float("-inf")
+
+    async def __call__(self) -> T:
+        if get_time() >= self._expires_at:
+            await self._check_for_slots()
+            wait = compute_wait(self._slot_block, self._now_s()) if self._slot_block else 0.0
+            expires_at = get_time() + wait  # before the read, during which a block may arrive
+            self._result = await self._fetch()
+            self._expires_at = expires_at
+        return self._result
+
+    async def _check_for_slots(self) -> None:
+        if get_time() < self._next_check or self._rpc.keeps_all_logs:  # a private chain may mine at any time
+            return
+        self._next_check = get_time() + CHECK_SECONDS
+        with suppress(Retry):  # the read itself reports an outage
+            head = await fetch_head(self._rpc)
+            earlier = await fetch_header(self._rpc, BlockNumber(max(0, head.number - SAMPLE_BLOCKS)))
+            self._slot_block = head if earlier and follows_slots(earlier, head, self._now_s()) else None

@@ -3,21 +3,28 @@
 import asyncio
 import hashlib
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
+from typing import Any
 
+from services.evaluator.cached_files import CachedFiles
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import LASTING_REASONS, Reason
+from zarathustra.core.types import Cid
 from zarathustra.scoring.pool import GetPriority
+from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import (
+    CACHEABLE_FIELDS,
     MAX_REQUEST_BYTES,
+    MIN_CACHED_BYTES,
     EvaluateRequest,
     EvaluateResult,
     Priority,
     decode_request,
+    encode_request_pieces,
     encode_result,
 )
 
@@ -30,7 +37,7 @@ GRACE_FRACTION = 0.05
 
 @dataclass
 class Received:
-    """A request body and its SHA-256 hash, which is the key for caching the result.
+    """A request body, and a hash of its content, which is the key for caching the result.
 
     The `input_hash` field in the request is not used as the key, because the caller could forge it.
     """
@@ -76,6 +83,7 @@ class EvaluationQueue:
         self._pending = Counter[Priority]()
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
         self._held_bytes = 0
+        self.files = CachedFiles()  # takes only the memory that requests leave free
         self._runs: dict[bytes, _RunningEvaluation] = {}
         self._results = BoundedDict[bytes, bytes | Reason](MAX_CACHED_RESULTS)
 
@@ -89,18 +97,30 @@ class EvaluationQueue:
         return self._pending.total()
 
     async def answer(
-        self, body: AsyncIterator[bytes], priority: Priority = Priority.VOTE, *, forward: Forward | None = None
+        self,
+        body: AsyncIterator[bytes],
+        priority: Priority = Priority.VOTE,
+        *,
+        forward: Forward | None = None,
+        omitted: Mapping[str, Cid] | None = None,
     ) -> bytes:
         """Evaluate the request in `body` and return the encoded result. Raises Retry(EVALUATOR_BUSY) when full.
 
         A request takes a slot only once it has fully arrived. Until then it holds just the bytes received, so slow or
         idle clients cannot block others.
+
+        If `omitted` is given, the request's large files are cached, and the fields that it names are filled from that
+        cache. Raises Retry(NOT_FOUND) if one of them is not there.
         """
         self._require_slot(priority)
-        async with self.receive(body) as received:
+        cached = {name: self.files.get(cid) for name, cid in (omitted or {}).items()}
+        async with self.receive(body, other_bytes=sum(map(len, cached.values()))) as received:
             self._require_slot(priority)
             self._pending[priority] += 1
             try:
+                if cached or len(received.body) >= MIN_CACHED_BYTES:
+                    received.request = _replace_files(received.request, cached)
+                    received.key = await self._identify(received.request, omitted)
                 end = await self._get_result(received, priority, forward)
             finally:
                 self._pending[priority] -= 1
@@ -108,13 +128,29 @@ class EvaluationQueue:
             raise Retry(end, "this machine could not finish the evaluation")
         return end
 
+    async def _identify(self, request: EvaluateRequest, omitted: Mapping[str, Cid] | None) -> bytes:
+        """Return a key that is the same whether a request's large files were sent or named. Cache them if wanted."""
+        cids = dict(omitted or {})
+        for name in CACHEABLE_FIELDS:
+            content: bytes = getattr(request, name)
+            if len(content) < MIN_CACHED_BYTES:
+                continue
+            if name not in cids:
+                cids[name] = await asyncio.to_thread(compute_cid, content)
+            if omitted is not None:
+                self.files.add(cids[name], content)
+                self.files.shrink(self._max_held_bytes - self._held_bytes)
+        rest = encode_request_pieces(_replace_files(request, dict.fromkeys(cids, b"")))
+        return hashlib.sha256(b"".join(rest)).digest() + repr(sorted(cids.items())).encode()
+
     @asynccontextmanager
-    async def receive(self, body: AsyncIterator[bytes]) -> AsyncIterator[Received]:
-        """Context manager that reads a request body, and counts its size against the memory limit until exit.
+    async def receive(self, body: AsyncIterator[bytes], *, other_bytes: int = 0) -> AsyncIterator[Received]:
+        """Context manager that reads a request body, and counts it and `other_bytes` against the memory limit.
 
         Raises Invalid(OVERSIZE) or Retry(EVALUATOR_BUSY). Errors from reading `body` propagate.
         """
-        held, digest, size = bytearray(), hashlib.sha256(), 0
+        self._reserve_bytes(other_bytes, so_far=0)
+        held, digest, size = bytearray(), hashlib.sha256(), other_bytes
         try:
             async with self._arriving:
                 async for piece in body:
@@ -132,6 +168,7 @@ class EvaluationQueue:
         if self._held_bytes + size > self._max_held_bytes:
             raise Retry(Reason.EVALUATOR_BUSY, "the memory for requests is used up", held=self._held_bytes)
         self._held_bytes += size
+        self.files.shrink(self._max_held_bytes - self._held_bytes)
 
     def _require_slot(self, priority: Priority) -> None:
         if self._pending[priority] >= self.slots:
@@ -186,3 +223,7 @@ class EvaluationQueue:
             self._forget_evaluation(key, run)
         self._results[key] = end
         return end
+
+
+def _replace_files(request: EvaluateRequest, files: Mapping[str, Any]) -> EvaluateRequest:
+    return replace(request, **files)

@@ -9,9 +9,19 @@ from aiohttp import web
 from services.evaluator.evaluation_queue import EvaluationQueue, Forward
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.web.body import find_status, iter_body
-from zarathustra.wire.evaluator import FORMATS_HEADER, PRIORITY_HEADER, SLOTS_HEADER, WORKERS_HEADER, Priority
+from zarathustra.wire.evaluator import (
+    CACHEABLE_FIELDS,
+    CACHED_EVALUATE_PATH,
+    CACHED_FILES_PATH,
+    FORMATS_HEADER,
+    PRIORITY_HEADER,
+    SLOTS_HEADER,
+    WORKERS_HEADER,
+    Priority,
+)
 
 T = TypeVar("T")
 Handler = Callable[[web.Request], Awaitable[web.Response]]
@@ -21,14 +31,32 @@ CHECK_SECONDS = 0.1  # how often `run_while` checks its condition
 PRIORITIES = {str(priority.value): priority for priority in Priority}
 
 
-def build_evaluate_handler(queue: EvaluationQueue, forward: Forward | None = None) -> Handler:
-    """Return the handler of POST /evaluate."""
+def build_cache_routes(queue: EvaluationQueue, forward: Forward | None = None) -> list[web.RouteDef]:
+    """Return the routes for callers whose files are public, and may be cached."""
+
+    async def on_files(request: web.Request) -> web.Response:
+        return web.Response(text=" ".join(name for name, cid in _read_cids(request).items() if cid in queue.files))
+
+    on_evaluate = build_evaluate_handler(queue, forward, uses_cache=True)
+    return [web.get(CACHED_FILES_PATH, on_files), web.post(CACHED_EVALUATE_PATH, on_evaluate)]
+
+
+def _read_cids(request: web.Request) -> dict[str, Cid]:
+    return {name: Cid(request.query[name]) for name in CACHEABLE_FIELDS if name in request.query}
+
+
+def build_evaluate_handler(
+    queue: EvaluationQueue, forward: Forward | None = None, *, uses_cache: bool = False
+) -> Handler:
+    """Return the handler of POST /evaluate or, with `uses_cache`, of POST /cache/evaluate."""
 
     async def on_evaluate(request: web.Request) -> web.Response:
         priority = PRIORITIES.get(request.headers.get(PRIORITY_HEADER, ""), Priority.VOTE)
+        omitted = _read_cids(request) if uses_cache else None
 
         async def answer() -> web.Response:
-            return web.Response(body=await queue.answer(iter_body(request.content.readany), priority, forward=forward))
+            body = iter_body(request.content.readany)
+            return web.Response(body=await queue.answer(body, priority, forward=forward, omitted=omitted))
 
         response = await respond(request, answer())
         response.headers.update({WORKERS_HEADER: str(queue.workers), SLOTS_HEADER: str(queue.slots)})

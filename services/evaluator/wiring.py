@@ -13,7 +13,7 @@ from pathlib import Path
 from aiohttp import web
 
 from services.evaluator.evaluation_queue import Evaluate, EvaluationQueue
-from services.evaluator.handlers import build_engines_handler, build_evaluate_handler
+from services.evaluator.handlers import build_cache_routes, build_engines_handler, build_evaluate_handler
 from services.evaluator.lending import Lender, Replica
 from services.evaluator.peers import Peers
 from services.evaluator.settings import Settings
@@ -75,6 +75,7 @@ async def start(settings: Settings, runtime: Runtime, *, scorer_class: type[Scor
         export_worker_usage(runtime)
         routes = [
             web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
+            *build_cache_routes(queue, peers.forward),
             web.get("/engines", build_engines_handler(engines)),
         ]
         jobs: dict[str, Callable[[], Awaitable[None]]] = {"worker": lambda: keep_workers_running(scorers, runtime)}

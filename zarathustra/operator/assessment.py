@@ -7,9 +7,10 @@ invalid challenger is the contributor's fault and gives INVALID. An artefact tha
 
 import asyncio
 import random
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from collections.abc import AsyncIterator, Awaitable, Callable, Container, Coroutine, Mapping
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Final, TypeVar
 
 from zarathustra.core.bounded_dict import BoundedDict
@@ -30,21 +31,25 @@ from zarathustra.formats.opt_in import list_opt_ins, require_known_format
 from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_parameters_bytes
 from zarathustra.formats.report import conclude, unavailable_result
 from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
+from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.file_cache import FileCache
 from zarathustra.operator.priority import get_priority
 from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 from zarathustra.store.cid import choose_data
 from zarathustra.store.port import ArtefactSource
-from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
+from zarathustra.wire.evaluator import MIN_CACHED_BYTES, EvaluateRequest, EvaluateResult, Priority
 
 # Enough for one task with the largest files. With smaller files, later tasks are prefetched during scoring.
 MAX_HELD_BYTES: Final = 2 * MAX_PARAMETERS_BYTES + 2 * MAX_DATA_BYTES
+SMALL_TASK_BYTES: Final = 16 << 20
+RESERVED_BYTES: Final = 4 * SMALL_TASK_BYTES  # further memory for small tasks, which large ones cannot block
 BUSY_SECONDS: Final = 1.0
 MAX_UNFINISHED: Final = 1024  # failed tasks to remember; evicted ones are tried again
 
 T = TypeVar("T")
 
 Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
+TakeTurn = Callable[[], AbstractAsyncContextManager[None]]
 
 
 @dataclass(frozen=True)
@@ -105,6 +110,7 @@ class Assessor:
         artefacts: ArtefactSource,
         evaluate: Evaluate,
         *,
+        cache: EvaluatorClient | None = None,
         count_workers: Callable[[], int] = lambda: 1,
         busy_seconds: float = BUSY_SECONDS,
         draw: Callable[[], float] = random.random,
@@ -114,16 +120,21 @@ class Assessor:
         `count_workers` returns how many models the evaluator service scores at once. It limits the concurrent requests
         per priority, and the lowest priority gets only one. `busy_seconds` is the retry delay for a busy evaluator that
         sends no Retry-After. `draw` returns a random number between 0 and 1, for jitter.
+
+        With `cache`, the large files that this evaluator service already has are neither loaded nor sent.
         """
         self._artefacts = artefacts
         self._named_files = FileCache(artefacts)
         self._evaluate = evaluate
+        self._cache = cache
         self._busy_seconds = busy_seconds
         self._draw = draw
         self._memory = FairSemaphore(MAX_HELD_BYTES)
+        self._reserved_memory = FairSemaphore(RESERVED_BYTES)
         self._count_workers = count_workers
         # One semaphore per priority, so that urgent work never waits for less urgent work.
         self._turns = {priority: FairSemaphore(1) for priority in Priority}
+        self._large_queues = {priority: FairSemaphore(1) for priority in Priority}
         self._unfinished = BoundedDict[bytes, Reason](MAX_UNFINISHED)
 
     async def assess(self, task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
@@ -197,39 +208,62 @@ class Assessor:
         )
 
     async def _evaluate_task(self, task: Task, seed: Seed, files: "_TaskFiles", gives_up: bool) -> EvaluateResult:
-        async def fetch(cid: Cid) -> bytes:
+        given = task.input
+        cids = given.architecture_cid, given.evaluator_cid, given.champion_cid, given.challenger_cid
+        sizes = [files.sizes[cid] for cid in (*cids, *files.named_cids)]  # a file that is used twice is held twice
+        held_bytes = sum(size for size in sizes if isinstance(size, int))
+        load = partial(self._load_request, task, seed, files, gives_up)
+        async with self._reserve(held_bytes, task.project_id) as take_turn:
+            cache, large_files = self._cache, files.list_large(task)
+            if cache and large_files and (cached := await cache.find_cached(large_files)) is not None:
+                evaluate = partial(cache.evaluate_cached, omitted=cached)
+                try:
+                    return await self._evaluate_in_turn(evaluate, await load(omitted=cached), take_turn)
+                except Retry as error:
+                    if error.reason is not Reason.NOT_FOUND:
+                        raise
+            return await self._evaluate_in_turn(self._evaluate, await load(omitted=()), take_turn)
+
+    async def _load_request(
+        self, task: Task, seed: Seed, files: "_TaskFiles", gives_up: bool, *, omitted: Container[str]
+    ) -> EvaluateRequest:
+        """Read a task's files into a request, and leave the `omitted` fields empty."""
+
+        async def fetch_weights(name: str, cid: Cid) -> bytes:
             """Fetch a weights file, or re-raise the error from the earlier attempt to download and measure it.
 
             A file that was missing then is not tried again, because no memory was reserved for it.
             """
             if isinstance(absence := files.sizes[cid], Retry):
                 raise absence
-            return await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
+            return b"" if name in omitted else await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
 
-        given = task.input
-        cids = given.architecture_cid, given.evaluator_cid, given.champion_cid, given.challenger_cid
-        sizes = [files.sizes[cid] for cid in (*cids, *files.named_cids)]  # a file that is used twice is held twice
-        held_bytes = sum(size for size in sizes if isinstance(size, int))
-        async with self._reserve(held_bytes, task.project_id) as turn:
-            architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
-            request = EvaluateRequest(
-                input_hash=input_hash(task.input_root, seed),
-                architecture=architecture,
-                evaluator=evaluator,
-                base=await _blame_owner(self._named_files.fetch(files.base_cid, max_bytes=files.max_base_bytes)),
-                data=await _blame_owner(self._named_files.fetch(files.data_cid)),
-                champion=await _blame_owner(fetch(task.input.champion_cid)),
-                challenger=await _blame_contributor(fetch(task.input.challenger_cid), gives_up),
-                seed=seed,
-                rounds=task.input.rounds,
-                k=task.k,
-                alpha_ppm=task.input.alpha_ppm,
-                formats=OPT_IN_FORMATS,
-            )
-            async with turn:
-                result = await self._call_evaluator(request)
-                self._resize_turns()  # a backlog that already waits must use new replicas too
-                return result
+        async def fetch_named(name: str, cid: Cid | None, max_bytes: int) -> bytes:
+            return b"" if name in omitted else await self._named_files.fetch(cid, max_bytes=max_bytes)
+
+        architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
+        return EvaluateRequest(
+            input_hash=input_hash(task.input_root, seed),
+            architecture=architecture,
+            evaluator=evaluator,
+            base=await _blame_owner(fetch_named("base", files.base_cid, files.max_base_bytes)),
+            data=await _blame_owner(fetch_named("data", files.data_cid, MAX_DATA_BYTES)),
+            champion=await _blame_owner(fetch_weights("champion", task.input.champion_cid)),
+            challenger=await _blame_contributor(fetch_weights("challenger", task.input.challenger_cid), gives_up),
+            seed=seed,
+            rounds=task.input.rounds,
+            k=task.k,
+            alpha_ppm=task.input.alpha_ppm,
+            formats=OPT_IN_FORMATS,
+        )
+
+    async def _evaluate_in_turn(
+        self, evaluate: Evaluate, request: EvaluateRequest, take_turn: TakeTurn
+    ) -> EvaluateResult:
+        async with take_turn():
+            result = await self._call_evaluator(evaluate, request)
+            self._resize_turns()  # a backlog that already waits must use new replicas too
+            return result
 
     def _resize_turns(self) -> FairSemaphore:
         """Fit the current priority's semaphore to the evaluator's last reported capacity, and return it."""
@@ -238,20 +272,29 @@ class Assessor:
         return turns
 
     @asynccontextmanager
-    async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
-        """Reserve memory for an evaluation, and yield a context manager that waits until the evaluator has capacity.
+    async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[TakeTurn]:
+        """Reserve memory for an evaluation, and yield a function that waits until the evaluator has capacity.
 
         Urgent evaluations get their memory first, so that they can load their files while they wait. The others wait
         for the evaluator first, so that their files do not fill the memory in the meantime.
         """
-        priority, turns = get_priority(), self._resize_turns()
-        turn, memory = turns.take(1, project_id), self._memory.take(size, project_id)
+        priority, take_turn = get_priority(), partial(self._resize_turns().take, 1, project_id)
         if priority < Priority.EARLY:
-            async with memory:
-                yield turn
-        else:
-            async with turn, memory:
-                yield nullcontext()
+            async with self._take_memory(size, project_id):
+                yield take_turn
+            return
+        # Large tasks go one by one, or they could hold all turns while they wait for memory.
+        queue = self._large_queues[priority].take(1, project_id) if size > SMALL_TASK_BYTES else nullcontext()
+        async with AsyncExitStack() as held:
+            async with queue:
+                await held.enter_async_context(take_turn())
+                await held.enter_async_context(self._take_memory(size, project_id))
+            yield nullcontext
+
+    def _take_memory(self, size: int, project_id: ProjectId) -> AbstractAsyncContextManager[None]:
+        """Wait for memory. A small task takes none that a large one is waiting for, so neither delays the other."""
+        needs_reserve = size <= SMALL_TASK_BYTES and not self._memory.has_room(size)
+        return (self._reserved_memory if needs_reserve else self._memory).take(size, project_id)
 
     async def _download_to_node(self, cid: Cid, max_bytes: int) -> int | Retry:
         """Have our IPFS node download a file, and return its size. No memory is reserved during a slow download.
@@ -268,11 +311,11 @@ class Assessor:
                 return error
             raise
 
-    async def _call_evaluator(self, request: EvaluateRequest) -> EvaluateResult:
+    async def _call_evaluator(self, evaluate: Evaluate, request: EvaluateRequest) -> EvaluateResult:
         """Call the evaluator service, retrying while it is busy. The artefacts stay in memory between retries."""
         while True:
             try:
-                return await self._evaluate(request)
+                return await evaluate(request)
             except Retry as error:
                 if error.reason is not Reason.EVALUATOR_BUSY:
                     raise
@@ -300,6 +343,22 @@ class _TaskFiles:
     @property
     def named_cids(self) -> tuple[Cid, ...]:
         return tuple(filter(None, (self.base_cid, self.data_cid)))
+
+    def list_large(self, task: Task) -> dict[str, Cid]:
+        """Return the files that are worth caching, by their field in a request.
+
+        A missing or oversized file is left out, so that a task's result never depends on what a cache holds.
+        """
+        fields = {
+            "base": (self.base_cid, self.max_base_bytes),
+            "data": (self.data_cid, MAX_DATA_BYTES),
+            "champion": (task.input.champion_cid, self.max_bytes),
+            "challenger": (task.input.challenger_cid, self.max_bytes),
+        }
+        sizes = {cid: size for cid, size in self.sizes.items() if isinstance(size, int)}
+        return {
+            name: cid for name, (cid, limit) in fields.items() if cid and MIN_CACHED_BYTES <= sizes.get(cid, 0) <= limit
+        }
 
     def list_limits(self, task: Task) -> dict[Cid, int]:
         """Return the size limit of each weights file, base model and data set."""

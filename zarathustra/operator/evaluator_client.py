@@ -3,15 +3,19 @@
 import re
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
+from urllib.parse import urlencode
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.versions import EARLY_FORMATS, OPT_IN_FORMATS
 from zarathustra.operator.priority import get_priority
 from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
 from zarathustra.wire.evaluator import (
+    CACHED_EVALUATE_PATH,
+    CACHED_FILES_PATH,
     FORMATS_HEADER,
     MAX_RESULT_BYTES,
     PRIORITY_HEADER,
@@ -61,9 +65,32 @@ class EvaluatorClient:
         with the service's reason if it cannot evaluate now, and Invalid if it rejects the request. Cancelling the call
         closes the connection, which stops the evaluation unless another client is waiting for it.
         """
+        return _read_result(request, await self._send("/evaluate", request))
+
+    async def find_cached(self, files: Mapping[str, Cid]) -> Mapping[str, Cid] | None:
+        """Return those of a request's files, by field, that the service has cached. None if it offers no cache."""
+        url = self._base + CACHED_FILES_PATH
+        try:
+            response = await self._http.request("GET", url, query=files, max_bytes=MAX_RESULT_BYTES)
+        except HttpError:
+            return None  # the evaluation itself will report an outage
+        names = response.body.split()
+        return {name: cid for name, cid in files.items() if name.encode() in names} if response.is_success else None
+
+    async def evaluate_cached(self, request: EvaluateRequest, omitted: Mapping[str, Cid]) -> EvaluateResult:
+        """Like `evaluate`, but the service takes the `omitted` fields from its cache, and caches the other files.
+
+        Raises Retry(NOT_FOUND) if the replica that responds lacks one of those files, or is older than 0.9.0.
+        """
+        reply = await self._send(f"{CACHED_EVALUATE_PATH}?{urlencode(omitted)}", request)
+        if reply.status == 404:
+            raise Retry(Reason.NOT_FOUND, "the evaluator service has no cache")
+        return _read_result(request, reply)
+
+    async def _send(self, path: str, request: EvaluateRequest) -> Reply:
         # An empty list would mean an earlier release.
         request = replace(request, formats=request.formats or OPT_IN_FORMATS)
-        url, body = self._base + "/evaluate", encode_request_pieces(request)
+        url, body = self._base + path, encode_request_pieces(request)
         headers = {PRIORITY_HEADER: str(get_priority().value)}
         try:
             reply = await post(self._http, url, body, headers=headers)
@@ -73,10 +100,7 @@ class EvaluatorClient:
             reply = await post(self._http, url, body, headers=headers)  # another replica may answer
         workers = _parse_number(reply, WORKERS_HEADER, default=self.workers)  # earlier releases do not report slots
         self.workers = max(1, _parse_number(reply, SLOTS_HEADER, default=workers))
-        result = decode_result(reply.require_body())
-        if result.code is Code.EVALUATOR_FAILED:
-            _require_formats(request, reply)
-        return result
+        return reply
 
     async def probe(self) -> None:
         """Check that the evaluator service is ready. Raises Retry(EVALUATOR_UNREACHABLE)."""
@@ -94,6 +118,13 @@ class EvaluatorClient:
         if response.status != 200:
             raise Retry(Reason.EVALUATOR_UNREACHABLE, "ask evaluator", path=path, answer=f"status {response.status}")
         return response.body
+
+
+def _read_result(request: EvaluateRequest, reply: Reply) -> EvaluateResult:
+    result = decode_result(reply.require_body())
+    if result.code is Code.EVALUATOR_FAILED:
+        _require_formats(request, reply)
+    return result
 
 
 def _require_formats(request: EvaluateRequest, reply: Reply) -> None:

@@ -26,7 +26,10 @@ class FileCache:
         if cid is None:
             return b""
         if cid not in self._kept:
-            self._kept[cid] = await self._artefacts.fetch(cid, max_bytes=max_bytes)
+            content = await self._artefacts.fetch(cid, max_bytes=max_bytes)
+            if len(content) > MAX_DATA_BYTES:  # it would evict all other files, and then itself
+                return content
+            self._kept[cid] = content
         self._kept.move_to_end(cid)
         found = self._kept[cid]
         while sum(map(len, self._kept.values())) > MAX_DATA_BYTES:

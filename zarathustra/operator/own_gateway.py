@@ -9,6 +9,7 @@ import json
 from contextlib import suppress
 from typing import Final, Self
 
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
@@ -18,11 +19,12 @@ from zarathustra.store.endpoints import parse_base_url
 from zarathustra.store.node import BlockStore
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.pulls import PULLS_PATH, PullState
-from zarathustra.store.unixfs import FileReader
+from zarathustra.store.unixfs import CHUNK_BYTES, FileReader
 from zarathustra.system.http_client import HttpClient, HttpError, Timeouts
 
 MAX_ANSWER_BYTES: Final = 4_096
 ANSWER_SECONDS: Final = 30.0
+MAX_VERIFIED: Final = 1_024  # anybody can submit files; a forgotten one is read again
 TOTAL_SECONDS: Final = 120.0  # per call; the gateway's transfer goes on if the caller asks again
 
 
@@ -37,6 +39,7 @@ class OwnGateway:
         self._url = url.rstrip("/")
         self._store = store
         self._fallback = fallback
+        self._verified_sizes = BoundedDict[tuple[BlockId, int], int](MAX_VERIFIED)  # by file and size limit
         self._http = HttpClient(Timeouts(total=ANSWER_SECONDS), guard=None)
 
     async def __aenter__(self) -> Self:
@@ -51,8 +54,18 @@ class OwnGateway:
         return (await self._read(parse_cid(cid), max_bytes, keeps_content=True)).content()
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
-        """Get a file into our store without keeping it in memory, and return its size."""
-        return (await self._read(parse_cid(cid), max_bytes, keeps_content=False)).size
+        """Get a file into our store without keeping it in memory, and return its size.
+
+        A large file that was valid before is not read again while it is pinned, because the store then keeps it whole.
+        """
+        root = parse_cid(cid)
+        size = self._verified_sizes.get((root, max_bytes))
+        if size is not None and await self._is_pinned(root):
+            return size
+        size = (await self._read(root, max_bytes, keeps_content=False)).size
+        if size > CHUNK_BYTES:
+            self._verified_sizes[root, max_bytes] = size
+        return size
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
         """Return a block of a file that is in our store. Raises Retry(UNAVAILABLE) if it is not."""
@@ -67,6 +80,11 @@ class OwnGateway:
             if (await self._http.request("GET", f"{self._url}/livez", max_bytes=MAX_ANSWER_BYTES)).is_success:
                 return
         raise Retry(Reason.GATEWAY_FAILED, "our gateway does not respond: GATEWAY_URL must be its private port")
+
+    async def _is_pinned(self, root: BlockId) -> bool:
+        with suppress(Retry):  # older content stores reject the request
+            return root in await self._store.fetch_pins(root)
+        return False
 
     async def _read(self, root: BlockId, max_bytes: int, *, keeps_content: bool) -> FileReader:
         reader = FileReader(root, max_bytes=max_bytes, keeps_content=keeps_content, checks_hashes=False)

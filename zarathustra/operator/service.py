@@ -106,13 +106,17 @@ async def run_role(
         group = group_name(role.name, signer.operator_id)
         bus = await stack.enter_async_context(open_kafka(settings, runtime, group=group, topics=role.topics))
         assessor = Assessor(
-            artefacts, evaluator.evaluate, count_workers=lambda: evaluator.workers, draw=runtime.random.random
+            artefacts,
+            evaluator.evaluate,
+            cache=evaluator,
+            count_workers=lambda: evaluator.workers,
+            draw=runtime.random.random,
         )
         assess = distort(assessor.assess)
         parts = replace(
             assemble(settings, chain, bus, assess=assess, artefacts=artefacts),
             probes={
-                "bus": probe_bus(bus.consumer),
+                "bus": probe_bus(bus.consumer, settings.bus_access),
                 **probes,
                 "evaluator": Probe(evaluator.probe, Reason.EVALUATOR_UNREACHABLE),
             },

@@ -12,6 +12,7 @@ import asyncio
 import io
 import warnings
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -85,7 +86,7 @@ class Writer:
         try:
             await self._change_pin(pin)  # succeeds only if the node has the whole file, so nothing else has to be done
         except Retry:
-            await self.copy(cid, max_bytes=max_bytes)
+            await self._copy_blocks(FileReader(parse_cid(cid), max_bytes=max_bytes, keeps_content=False))
             await self._change_pin(pin)
 
     async def release(self, head: PinEnd) -> int:
@@ -95,8 +96,22 @@ class Writer:
         return sum([await self._change_pin(unpin) for unpin in ended])
 
     async def copy(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES) -> None:
-        """Copy a file's missing blocks from the source to the IPFS node, without pinning the file."""
-        reader = FileReader(parse_cid(cid), max_bytes=max_bytes, keeps_content=False)
+        """Copy a file's missing blocks from the source to the IPFS node, without pinning the file.
+
+        Of a file that is already pinned, only the root is read, because the node keeps such a file whole.
+        """
+        root = parse_cid(cid)
+        reader = FileReader(root, max_bytes=max_bytes, keeps_content=False, checks_hashes=False)
+        reader.supply(root, await self._ensure_block(root))
+        if reader.wanted() and not await self._is_pinned(root):
+            await self._copy_blocks(reader)
+
+    async def _is_pinned(self, root: BlockId) -> bool:
+        with suppress(Retry):  # older content stores reject the request
+            return bool(await self._call(lambda client: _list_pin_names(client, root.cid)))
+        return False
+
+    async def _copy_blocks(self, reader: FileReader) -> None:
         while wanted := reader.wanted():
             for block_id in wanted:
                 reader.supply(block_id, await self._ensure_block(block_id))

@@ -80,3 +80,17 @@ async def test_probe_names_the_setting_if_it_points_to_the_public_port() -> None
     async with open_source(MemoryBlocks(), str) as source:
         with pytest.raises(Retry, match="GATEWAY_URL must be its private port"):
             await source.probe()
+
+
+async def test_verified_file_is_not_read_again_while_it_is_pinned() -> None:
+    store = MemoryBlocks()
+    await store.pin(store.add(MODEL), "kept")
+    async with open_source(store, lambda: "absent") as source:
+        await source.prepare(ROOT.cid, max_bytes=MIB)
+        with pytest.raises(Invalid, match="oversize"):
+            await source.prepare(ROOT.cid, max_bytes=MIB - 1)
+        store.blocks.clear()
+        assert await source.prepare(ROOT.cid, max_bytes=MIB) == MIB
+        await store.unpin(ROOT)
+        with pytest.raises(Retry, match="unavailable"):
+            await source.prepare(ROOT.cid, max_bytes=MIB)

@@ -10,6 +10,7 @@ from tests.kit.store.hostile import Behaviour, answering, cut_short, hang_up, ho
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
+from zarathustra.store.cid import parse_cid
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.pin_names import format_pin_name
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
@@ -94,3 +95,20 @@ async def test_pin_is_permanent_if_the_node_does_not_support_pin_names(is_refuse
             compute_cid(b"x"), end=format_pin_name(1, 10)
         )
     assert pins == {compute_cid(b"x"): ""}
+
+
+@pytest.mark.parametrize(("is_pinned", "expected_reads"), [(True, 1), (False, 3)])
+async def test_copy_reads_only_the_root_of_a_pinned_file(is_pinned: bool, expected_reads: int) -> None:
+    async def on_block(request: web.Request) -> web.Response:
+        reads.append(request.query["arg"])
+        return web.Response(body=await store.fetch_block(parse_cid(reads[-1])))
+
+    async def on_pins(_: web.Request) -> web.Response:
+        return web.json_response({"Keys": {cid: {"Type": "recursive"}} if is_pinned else {}})
+
+    store, app, reads = MemoryStore(), web.Application(), list[str]()
+    cid = await store.add(bytes(CHUNK_BYTES + 1))
+    app.add_routes([web.post("/api/v0/block/get", on_block), web.post("/api/v0/pin/ls", on_pins)])
+    async with serve_http(app, "127.0.0.1:0") as port:
+        await Writer(f"http://127.0.0.1:{port}", source=MemoryStore()).copy(cid)
+    assert len(reads) == expected_reads

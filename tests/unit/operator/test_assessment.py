@@ -12,7 +12,7 @@ from tests.kit.scoring.adapters import freeze
 from tests.kit.scoring.artefacts import SQUARE, data_evaluator
 from tests.kit.scoring.fake_models import BROKEN_MODEL, Artefacts, ArtefactStore, ModelEvaluator, make_model
 from tests.kit.signing.operators import make_keys, seal_operators
-from tests.kit.simulated_time import simulate
+from tests.kit.simulated_time import START_S, simulate
 from tests.kit.waiting import let_others_run
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Retry
@@ -23,10 +23,12 @@ from zarathustra.core.types import Cid, ProjectId, Seed
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.parameters import compute_max_bytes
-from zarathustra.operator.assessment import Assessment, Assessor
+from zarathustra.operator.assessment import MAX_HELD_BYTES, Assessment, Assessor
 from zarathustra.operator.priority import use_priority
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.memory import MemoryStore
+from zarathustra.store.unixfs import compute_cid
+from zarathustra.system.loop_clock import get_time
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
 
 SEED = Seed(b"\x05" * 32)
@@ -404,3 +406,31 @@ async def test_waiting_backlog_uses_capacity_that_the_evaluator_reports_later(sc
     assert len(scene.evaluator.waiting) == 3
     gate.set()
     await asyncio.gather(*assessing)
+
+
+@pytest.mark.parametrize("priority", [Priority.PROPOSAL, Priority.EARLY])
+def test_small_task_and_waiting_large_ones_do_not_delay_each_other(priority: Priority) -> None:
+    class InflatingStore(ArtefactStore):
+        async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
+            size = await super().prepare(cid, max_bytes=max_bytes)
+            return MAX_HELD_BYTES if cid == compute_cid(large_model) else size
+
+    async def play() -> None:
+        async def evaluate(request: EvaluateRequest) -> EvaluateResult:
+            is_large = request.challenger == large_model
+            starts["large" if is_large else "small"].append(round(get_time() - START_S))
+            await asyncio.sleep(100 if is_large else 1_000)
+            return await scene.evaluator.evaluate(request)
+
+        scene = Scene(InflatingStore)
+        scene.assessor = Assessor(scene.artefacts, evaluate, count_workers=lambda: 3)
+        large, small = await scene.open(Artefacts(challenger=large_model)), await scene.open()
+        with use_priority(priority):
+            backlog = asyncio.gather(*(scene.assess(large) for _ in range(4)))
+            await asyncio.sleep(1)
+            await asyncio.gather(backlog, scene.assess(small))
+
+    large_model = make_model(123)
+    starts: dict[str, list[int]] = {"large": [], "small": []}
+    simulate(play())
+    assert starts == {"large": [0, 100, 200, 300], "small": [1]}

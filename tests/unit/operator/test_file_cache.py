@@ -24,3 +24,12 @@ async def test_full_cache_evicts_the_least_recently_used_file() -> None:
     for cid in (small, other, small, largest, small, other):
         await named_files.fetch(cid)
     assert artefacts.fetched == [small, other, largest, other]
+
+
+async def test_file_that_cannot_fit_evicts_nothing() -> None:
+    store = MemoryStore()
+    small, base = await store.add(b"small"), await store.add(bytes(MAX_DATA_BYTES + 1))
+    named_files = FileCache(store)
+    for cid in (small, base):
+        await named_files.fetch(cid, max_bytes=2 * MAX_DATA_BYTES)
+    assert [named_files.get_size(cid) for cid in (small, base)] == [len(b"small"), 0]

@@ -39,6 +39,10 @@ class FairSemaphore:
     def held(self) -> int:
         return self._held
 
+    def has_room(self, size: int) -> bool:
+        """Return whether `size` units are free, and nobody is waiting for them."""
+        return not self._waiting and self._held + size <= self.size
+
     @asynccontextmanager
     async def take(self, size: int, project: Hashable) -> AsyncIterator[None]:
         """Acquire `size` units for the duration of the block. A request above the capacity takes the whole capacity."""

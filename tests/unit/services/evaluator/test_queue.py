@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from services.evaluator.cached_files import MAX_CACHED_BYTES
 from services.evaluator.evaluation_queue import MAX_ARRIVING, MAX_CACHED_RESULTS, EvaluationQueue
 from tests.kit.scoring.artefacts import square_request
 from tests.kit.simulated_time import simulate
@@ -13,7 +14,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro
+from zarathustra.core.types import Cid, Micro
 from zarathustra.scoring.pool import GetPriority
 from zarathustra.wire.evaluator import (
     MAX_REQUEST_BYTES,
@@ -246,3 +247,12 @@ async def test_replica_admits_requests_for_its_peers_too() -> None:
     await let_others_run()
     assert (queue.pending, waiting.pop().exception().reason) == (6, Reason.EVALUATOR_BUSY)
     await cancel_all(waiting)
+
+
+async def test_cached_files_are_bounded_and_give_way_to_requests() -> None:
+    queue, half = EvaluationQueue(FakeEvaluate(), max_waiting=0), bytes(MAX_CACHED_BYTES // 2)
+    for name in "abac":
+        queue.files.add(Cid(name), half)
+    assert [name for name in "abc" if name in queue.files] == ["a", "c"]
+    async with queue.receive(arrive(b"x"), other_bytes=MAX_REQUEST_BYTES - MAX_CACHED_BYTES):
+        assert [name for name in "abc" if name in queue.files] == ["c"]

@@ -30,6 +30,12 @@ def test_alert_fires_on_the_first_event_of_its_kind(tmp_path: Path) -> None:
     evaluate(tmp_path, {alert: [(series, True)] for alert, series in FIRST_EVENTS.items()})
 
 
+def test_alert_counts_events_across_a_restart_and_does_not_extrapolate(tmp_path: Path) -> None:
+    stalls = 'zarathustra_aggregator_stalls_total{instance="a", reason="no_quorum"}'
+    three_events, two_events = {stalls: "_x40 2x10 1x40"}, {stalls: "5x20 stale _x20 5x10 7x40"}
+    evaluate(tmp_path, {"TasksStall": [(three_events, True), (two_events, False)]})
+
+
 def test_service_down_alert_fires_when_a_service_leaves_discovery(tmp_path: Path) -> None:
     evaluate(tmp_path, {"ServiceDown": GONE})
 

@@ -26,6 +26,7 @@ from tests.kit.helm import (
 from tests.kit.paths import ROOT
 from tools.chart_package import package_chart
 from tools.pages.settings import SERVICES
+from zarathustra.formats.engines import ENGINES
 from zarathustra.runtime.http import SHUTDOWN_SECONDS
 from zarathustra.runtime.lifecycle import DRAIN_SECONDS
 from zarathustra.runtime.settings import list_variables
@@ -408,6 +409,13 @@ def test_packaged_chart_names_the_released_images(tmp_path: Path) -> None:
     pods = list_pods([one for one in yaml.load_all(text, yaml.CSafeLoader) if one])
     images = {one["image"] for _, pod in pods for one in list_containers(pod)}
     assert images == {f"registry.example.org/lab/avs:{VERSION}", "registry.example.org/lab/avs-evaluator:torch"}
+
+
+def test_notes_warn_an_operator_of_a_misspelt_engine() -> None:
+    engines = f"--set=engines={{{','.join(ENGINES)},float32_large}}"
+    printed = run_helm("install", "net", CHART, "--dry-run=client", engines, f"--values={OPERATOR}")
+    assert printed.count("`engines` has") == 1
+    assert "`engines` has float32_large" in printed
 
 
 def test_chart_version_matches_the_project_version() -> None:

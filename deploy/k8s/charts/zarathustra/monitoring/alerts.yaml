@@ -1,9 +1,9 @@
 # Alerts for Prometheus: the chart turns them into a PrometheusRule, and compose mounts this file.
 # critical: wake someone. warning: look today. docs/guides/runbooks.md has a section for each.
 #
-# `increase` alone misses a labelled counter's first event, because its series appears only then. So each
-# counter is read as `(x unless x offset 1h) or increase(x[1h])`: a series that is new since then grew from 0. After
-# a Prometheus outage of an hour this also counts earlier events, which nobody has seen yet.
+# `increase` extrapolates, and misses a labelled counter's first events, because its series appears only then. So these
+# events are counted as on the dashboards: `sum_over_time` adds up each minute's growth, and a new or restarted counter
+# grew from 0. After a Prometheus outage of an hour this also counts earlier events, which nobody has seen yet.
 # `label_replace(x, "name", "value", "", "")` adds the label that tells an alert's causes apart.
 groups:
   - name: zarathustra-earnings
@@ -60,24 +60,32 @@ groups:
           runbook: docs/guides/runbooks.md#gasexceedsfee
       - alert: DutyFails
         expr: >-
-          label_replace(sum by (namespace, instance, reason) ((zarathustra_validator_abstentions_total
-          unless zarathustra_validator_abstentions_total offset 1h)
-          or increase(zarathustra_validator_abstentions_total[1h])) > 2,
+          label_replace(sum by (namespace, instance, reason) (sum_over_time(sum without () (
+          last_over_time(zarathustra_validator_abstentions_total[1m])
+          - last_over_time(zarathustra_validator_abstentions_total[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_validator_abstentions_total[1m])
+          )[1h:1m])) > 2,
           "duty", "vote", "", "")
           or label_replace(sum by (namespace, instance, reason)
-          ((zarathustra_performer_failures_total{reason!="low_fee"}
-          unless zarathustra_performer_failures_total offset 1h)
-          or increase(zarathustra_performer_failures_total{reason!="low_fee"}[1h])) > 2,
+          (sum_over_time(sum without () (
+          last_over_time(zarathustra_performer_failures_total{reason!="low_fee"}[1m])
+          - last_over_time(zarathustra_performer_failures_total{reason!="low_fee"}[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_performer_failures_total{reason!="low_fee"}[1m])
+          )[1h:1m])) > 2,
           "duty", "propose", "", "")
           or label_replace(sum by (namespace, instance, reason)
-          ((zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}
-          unless zarathustra_performer_keeper_failures_total offset 1h)
-          or increase(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1h])) > 5,
+          (sum_over_time(sum without () (
+          last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1m])
+          - last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1m])
+          )[1h:1m])) > 5,
           "duty", "maintain", "", "")
           or label_replace(sum by (namespace, instance, reason) (label_replace(
-          (zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}
-          unless zarathustra_aggregator_posts_total offset 30m)
-          or increase(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[30m]),
+          sum_over_time(sum without () (
+          last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[1m])
+          - last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[1m])
+          )[30m:1m]),
           "reason", "$1", "ending", "(.+)")) > 0, "duty", "post", "", "")
         for: 1m
         labels: {severity: warning}
@@ -86,14 +94,18 @@ groups:
           runbook: docs/guides/runbooks.md#dutyfails
       - alert: TasksStall
         expr: >-
-          sum by (namespace, instance, reason) ((zarathustra_aggregator_stalls_total
-          unless zarathustra_aggregator_stalls_total offset 1h)
-          or increase(zarathustra_aggregator_stalls_total[1h])) > 2
+          sum by (namespace, instance, reason) (sum_over_time(sum without () (
+          last_over_time(zarathustra_aggregator_stalls_total[1m])
+          - last_over_time(zarathustra_aggregator_stalls_total[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_aggregator_stalls_total[1m])
+          )[1h:1m])) > 2
           or (max by (namespace) (min_over_time(zarathustra_performer_followed_tasks[1h])
           and zarathustra_performer_followed_tasks offset 1h) > 0
-          unless sum by (namespace) ((zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}
-          unless zarathustra_aggregator_posts_total offset 1h)
-          or increase(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1h])) > 0)
+          unless sum by (namespace) (sum_over_time(sum without () (
+          last_over_time(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1m])
+          - last_over_time(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1m])
+          )[1h:1m])) > 0)
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -121,8 +133,11 @@ groups:
           runbook: docs/guides/runbooks.md#votingkeyinuse
       - alert: OperatorsConflict
         expr: >-
-          ((zarathustra_aggregator_conflicts_total unless zarathustra_aggregator_conflicts_total offset 1h)
-          or increase(zarathustra_aggregator_conflicts_total[1h])) > 0
+          (sum_over_time(sum without () (
+          last_over_time(zarathustra_aggregator_conflicts_total[1m])
+          - last_over_time(zarathustra_aggregator_conflicts_total[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_aggregator_conflicts_total[1m])
+          )[1h:1m])) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -260,22 +275,30 @@ groups:
       - alert: OperatorFaults
         # A validator that restarts with its evaluator can repeat a few votes without their proofs.
         expr: >-
-          sum by (namespace, instance, operator, fault) ((zarathustra_aggregator_faults_total
-          unless zarathustra_aggregator_faults_total offset 1h)
-          or increase(zarathustra_aggregator_faults_total[1h])) > 10
+          sum by (namespace, instance, operator, fault) (sum_over_time(sum without () (
+          last_over_time(zarathustra_aggregator_faults_total[1m])
+          - last_over_time(zarathustra_aggregator_faults_total[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_aggregator_faults_total[1m])
+          )[1h:1m])) > 10
           or label_replace(sum by (namespace, instance, operator)
-          ((zarathustra_validator_evaluation_proofs_total{result="wrong"}
-          unless zarathustra_validator_evaluation_proofs_total offset 6h)
-          or increase(zarathustra_validator_evaluation_proofs_total{result="wrong"}[6h])) > 0,
+          (sum_over_time(sum without () (
+          last_over_time(zarathustra_validator_evaluation_proofs_total{result="wrong"}[1m])
+          - last_over_time(zarathustra_validator_evaluation_proofs_total{result="wrong"}[6h] offset 1m) >= 0
+          or last_over_time(zarathustra_validator_evaluation_proofs_total{result="wrong"}[1m])
+          )[6h:1m])) > 0,
           "fault", "wrong_proofs", "", "")
           or label_replace(sum by (namespace, instance, operator)
-          ((zarathustra_validator_evaluation_proofs_total{result="missing"}
-          unless zarathustra_validator_evaluation_proofs_total offset 6h)
-          or increase(zarathustra_validator_evaluation_proofs_total{result="missing"}[6h]))
+          (sum_over_time(sum without () (
+          last_over_time(zarathustra_validator_evaluation_proofs_total{result="missing"}[1m])
+          - last_over_time(zarathustra_validator_evaluation_proofs_total{result="missing"}[6h] offset 1m) >= 0
+          or last_over_time(zarathustra_validator_evaluation_proofs_total{result="missing"}[1m])
+          )[6h:1m]))
           > 2 + 0.1 * sum by (namespace, instance, operator)
-          ((zarathustra_validator_evaluation_proofs_total{result!="optional"}
-          unless zarathustra_validator_evaluation_proofs_total offset 6h)
-          or increase(zarathustra_validator_evaluation_proofs_total{result!="optional"}[6h])),
+          (sum_over_time(sum without () (
+          last_over_time(zarathustra_validator_evaluation_proofs_total{result!="optional"}[1m])
+          - last_over_time(zarathustra_validator_evaluation_proofs_total{result!="optional"}[6h] offset 1m) >= 0
+          or last_over_time(zarathustra_validator_evaluation_proofs_total{result!="optional"}[1m])
+          )[6h:1m])),
           "fault", "missing_proofs", "", "")
         for: 5m
         labels: {severity: warning}

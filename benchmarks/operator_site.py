@@ -1,39 +1,55 @@
-"""Measures the RPC requests, memory and disk of an operator's site: at its start, for one competition, and idle.
+"""Measures an operator's site: RPC calls, provider credits, CPU time, memory, and the time from reveal to verdict.
 
-    python -m benchmarks.operator_site
+    python -m benchmarks.operator_site small idle --operators 3     # 25 minutes
+    python -m benchmarks.operator_site large                        # 15 minutes; adapters of distilgpt2, beside torch
+    python -m benchmarks.operator_site competition                  # 20 minutes
 
-One operator, a relayer and a portal run as real processes with their default polling, behind a provider with the
-throughput of Infura's free plan. Blocks take twelve seconds, so a run takes about 35 minutes.
+The services run as real processes with their default polling, on twelve-second blocks, behind a provider whose nodes
+lag. Tasks come one at a time. A single operator proposes and posts every task. Several share one evaluator service.
 """
 
+import argparse
 import asyncio
+import os
+import sys
 import time
 from collections import Counter
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+import numpy as np
 import psutil
 from rich.console import Console
+from safetensors.numpy import load_file, save_file
 
+from devnet import example
 from devnet.accounts import open_account
 from devnet.competition import Plan, leave_entry, prepare, wait_for_prize
 from devnet.diamonds import LIGHTGBM
 from devnet.network import READY_SECONDS, Devnet, build_specs, run_devnet
-from devnet.parts.provider import Limits, Provider, compute_credits, serve_provider
+from devnet.parts.provider import Provider, compute_credits, serve_provider
 from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
+from devnet.submitting import submit
+from tools import models
 from zarathustra.chain.calls import fetch_head
-from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
+from zarathustra.core.outcomes import SCORED
 from zarathustra.operator.chain_state.head import AWAKE_SECONDS, QUIET_BLOCKS
 from zarathustra.runtime.settings import PREFIX
 from zarathustra.sdk.competitions.host.hosting import release_test_set
-from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
+from zarathustra.sdk.network.client import Client, open_reader
+from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open, wait_for_time
+from zarathustra.sdk.projects.folder import INITIAL
+from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.progress import fetch_events
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.system.tasks import cancel_all
 from zarathustra.telemetry.log import configure_logging
 
 BLOCK_SECONDS: Final = 12
@@ -41,8 +57,8 @@ PERIOD_SECONDS: Final = 240  # for registrations, for claims, and for a turn
 IDLE_SECONDS: Final = QUIET_BLOCKS * BLOCK_SECONDS  # one cycle of all periodic reads
 DAY: Final = 86_400
 MIB: Final = 1 << 20
-FREE_PLAN: Final = Limits(credits_per_second=500)
-OPERATOR: Final = ("performer-1", "validator-1", "aggregator-1", "gateway-1")  # these share an API key
+SITE: Final = ("performer", "validator", "aggregator", "gateway")  # an operator's services that read the chain
+LARGE_MODEL: Final = "distilbert/distilgpt2"
 TUNED: Final = (
     *("POLL_SECONDS", "POLL_INTERVAL_MS", "SWEEP_SECONDS", "RETRY_DELAY_MS"),
     *("KEEPER_SWEEP_BLOCKS", "TAKEOVER_BLOCKS", "COLLECT_BLOCKS"),
@@ -50,34 +66,106 @@ TUNED: Final = (
 EMIT_LOG: Final = "0x5f5fa0"  # PUSH0 PUSH0 LOG0
 
 
-async def measure(directory: Path) -> None:
+@dataclass(frozen=True)
+class Bench:
+    """The measured network, and the account that owns its projects and submits to them."""
+
+    devnet: Devnet
+    provider: Provider
+    account: Client
+
+
+async def measure(directory: Path, phases: Sequence[str], operators: int, tasks: int, large_project: Path) -> None:
     (work := directory / "work").mkdir()
-    plan = await prepare(work)
+    plan = await prepare(work) if "competition" in phases else None
+    score_in_torch = prepare_large_project(large_project) if "large" in phases else None
+    async with open_bench(directory, operators, has_relayer=plan is not None) as bench:
+        if "small" in phases:
+            await settle_lone_tasks(bench, "small", example.FOLDER, tasks)
+        if score_in_torch is not None:
+            await settle_lone_tasks(bench, "large", large_project, tasks)
+        if plan is not None:
+            async with report_phase("competition", bench):
+                await hold_competition(bench.devnet, plan, TicketFolder(work / "tickets"))
+        if "idle" in phases:
+            async with report_phase("until idle", bench):
+                await asyncio.sleep(AWAKE_SECONDS + 3 * BLOCK_SECONDS)
+            async with report_phase("idle", bench):
+                await asyncio.sleep(IDLE_SECONDS)
+    if score_in_torch is not None:
+        print(f"\ntorch scores two large models in {score_in_torch() + score_in_torch():.1f} CPU seconds")
+
+
+@asynccontextmanager
+async def open_bench(directory: Path, operators: int, *, has_relayer: bool) -> AsyncIterator[Bench]:
+    """Start a site for each operator, as `operator init` sets it up: without an indexer or a website."""
     async with (
         run_devnet(
             directory,
             Progress(Console(stderr=True)),
-            operator_count=1,
+            operator_count=operators,
+            site_count=operators,
             block_time_s=BLOCK_SECONDS,
             period_s=PERIOD_SECONDS,
             choose_specs=lambda _: (),
-            has_relayer=True,
+            has_relayer=has_relayer,
         ) as devnet,
-        serve_provider(devnet.chain.url, FREE_PLAN) as provider,
+        serve_provider(devnet.chain.url) as provider,
+        open_account(devnet) as account,
     ):
-        filling = asyncio.create_task(fill_blocks(devnet.rpc))
-        async with report_phase("start", devnet, provider):
-            specs = [spec for spec in build_specs(devnet) if spec.name != "notifier"]
-            for spec in specs:
-                url = provider.get_url(spec.name, key="site" if spec.name in OPERATOR else None)
-                devnet.supervisor.start(restore_defaults(spec, url))
-            await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
-        async with report_phase("competition", devnet, provider):
-            await hold_competition(devnet, plan, TicketFolder(work / "tickets"))
-            await asyncio.sleep(1.5 * AWAKE_SECONDS)
-        async with report_phase("idle", devnet, provider):
-            await asyncio.sleep(IDLE_SECONDS)
-        filling.cancel()
+        background = [asyncio.create_task(fill_blocks(devnet.rpc)), asyncio.create_task(keep_busy(provider))]
+        specs = [spec for spec in build_specs(devnet) if spec.name not in ("indexer", "notifier", "portal")]
+        for spec in specs:
+            devnet.supervisor.start(restore_defaults(spec, provider.get_url(spec.name)))
+        await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
+        try:
+            yield Bench(devnet, provider, account)
+        finally:
+            await cancel_all(background)
+
+
+def prepare_large_project(folder: Path) -> Callable[[], float]:
+    """Write the project unless `folder` has it. Return a function that times one of its models in torch."""
+    import torch
+
+    from benchmarks.models import pretrained
+
+    os.environ.update(HF_HOME=str(models.HOME), OMP_NUM_THREADS="1")
+    if not folder.exists():
+        os.environ.update(models.prepare_hub())
+        pretrained.measure_creation(folder, LARGE_MODEL, pretrained.MODELS[LARGE_MODEL])
+    sys.path.insert(0, str(models.PACKAGES))
+    torch.set_num_threads(1)
+    return pretrained.prepare_peer(folder, load_project(folder).artefacts)
+
+
+async def settle_lone_tasks(bench: Bench, name: str, folder: Path, tasks: int) -> None:
+    """Publish a project, and submit each model after the last one's verdict. A task counts from its commit."""
+    account, reader = bench.account, bench.account.reader
+    project = await fit_to_network(reader, load_project(folder))
+    async with report_phase(f"{name} baseline", bench):
+        project_id = await publish_project(account, project.artefacts, project.terms)
+        await wait_for_project_open(reader, project_id)
+    counted = replace(bench.devnet.network, rpc_urls=(bench.provider.get_url("contributor"),))
+    for number in range(1, tasks + 1):
+        weights = bench.devnet.directory / "work" / f"{name}-{number}.safetensors"
+        perturb_weights(folder / INITIAL, weights, seed=number)
+        async with report_phase(f"{name} task {number}", bench), open_reader(counted) as contributor:
+            index = await submit(account, project_id, weights)
+            revealed_at = time.monotonic()
+            submission = await wait_for_outcome(contributor, project_id, index)
+            waited = time.monotonic() - revealed_at
+        if submission.outcome not in SCORED:
+            raise RuntimeError(f"the model was not scored: {submission.outcome.name}")
+        blocks = {type(seen.fact).__name__: seen.block_number for seen in await fetch_events(reader, project_id, index)}
+        hourly_credits = compute_credits(bench.provider.calls["contributor"]) * 3_600 / waited
+        print(f"from reveal to verdict: {blocks['TaskSubmitted'] - blocks['TaskOpened']} blocks")
+        print(f"the contributor waited {waited:.0f} s, at {hourly_credits:,.0f} credits an hour", flush=True)
+
+
+def perturb_weights(source: Path, target: Path, *, seed: int) -> None:
+    rng, tensors = np.random.default_rng(seed), load_file(source)
+    save_file({name: rng.normal(tensor, 1e-4).astype(tensor.dtype) for name, tensor in tensors.items()}, target)
 
 
 def restore_defaults(spec: ProcessSpec, rpc_url: str) -> ProcessSpec:
@@ -94,6 +182,14 @@ async def fill_blocks(rpc: Rpc) -> None:
     while True:
         await rpc.call("eth_sendTransaction", {"from": account, "data": EMIT_LOG})
         await asyncio.sleep(BLOCK_SECONDS / 2)
+
+
+async def keep_busy(provider: Provider) -> None:
+    """Poll as the provider's other customers do, because its nodes lag from the first request after a block."""
+    async with HttpRpc([provider.get_url("others")]) as rpc:
+        while True:
+            await rpc.call("eth_blockNumber")
+            await asyncio.sleep(0.5)
 
 
 async def hold_competition(devnet: Devnet, plan: Plan, tickets: TicketFolder) -> None:
@@ -113,23 +209,46 @@ async def hold_competition(devnet: Devnet, plan: Plan, tickets: TicketFolder) ->
 
 
 @asynccontextmanager
-async def report_phase(name: str, devnet: Devnet, provider: Provider) -> AsyncIterator[None]:
-    """Print the requests that were made within the block, and the memory and disk in use at its end."""
+async def report_phase(name: str, bench: Bench) -> AsyncIterator[None]:
+    """Print the calls and the CPU time that were used within the block, and the memory and disk in use at its end."""
+    devnet, provider = bench.devnet, bench.provider
     provider.calls.clear()
-    provider.rejections.clear()
-    started = time.monotonic()
+    evaluator = psutil.Process(list_pids(devnet)["evaluator"])
+    own_before = sum(evaluator.cpu_times()[:2])
+    started, cpu_before = time.monotonic(), {service: measure_cpu(pid) for service, pid in list_pids(devnet).items()}
     yield
-    seconds = time.monotonic() - started
-    total = sum((provider.calls[client] for client in OPERATOR), Counter[str]())
-    print(f"\n{name}: {seconds:.0f} s\n{'':14}{'requests':>10}{'credits':>12}{'per day':>14}  rejected")
-    for client, calls in [*sorted(provider.calls.items()), ("operator", total)]:
-        cost, rejected = compute_credits(calls), dict(provider.rejections[client]) or ""
-        print(f"{client:14}{calls.total():10,}{cost:12,}{cost * DAY / seconds:14,.0f}  {rejected}")
-    print("the operator's methods:", dict(total.most_common()))
-    pids = {one.spec.name: one.pid for one in devnet.supervisor.processes} | {"kafka": devnet.broker.pid}
-    print("resident MiB:", {service: measure_memory(pid) // MIB for service, pid in pids.items() if pid})
+    seconds, pids = time.monotonic() - started, list_pids(devnet)
+    cpu = {service: measure_cpu(pid) - cpu_before.get(service, 0) for service, pid in pids.items()}
+    print(f"\n{name}: {seconds:.0f} s\n{'':14}{'calls':>8}{'credits':>10}{'CPU s':>8}{'MiB':>6}")
+    for service, pid in sorted(pids.items()):
+        calls, memory = provider.calls[service], measure_memory(pid) // MIB
+        print(f"{service:14}{calls.total():8,}{compute_credits(calls):10,}{cpu[service]:8.1f}{memory:6}")
+
+    sites = len(devnet.sites)
+    total = sum((calls for client, calls in provider.calls.items() if client.startswith(SITE)), Counter[str]())
+    cost = compute_credits(total) / sites
+    unshared_cpu = sum(used for service, used in cpu.items() if service not in ("evaluator", "relayer"))
+    print(f"{'a site':14}{total.total() / sites:8,.0f}{cost:10,.0f}{cpu['evaluator'] + unshared_cpu / sites:8.1f}")
+    print(f"a site's credits a day at this rate: {cost * DAY / seconds:,.0f}")
+    print("all sites' methods:", dict(total.most_common()))
+    print(f"of the evaluator's CPU time, outside its workers: {sum(evaluator.cpu_times()[:2]) - own_before:.1f} s")
     folders = ("kafka", "store", "operator-1", "logs")
     print("disk MiB:", {one: round(measure_disk(devnet.directory / one) / MIB, 1) for one in folders}, flush=True)
+
+
+def list_pids(devnet: Devnet) -> dict[str, int]:
+    services = {process.spec.name: process.pid for process in devnet.supervisor.processes}
+    brokers = {f"kafka-{number}": site.broker.pid for number, site in enumerate(devnet.sites, 1)}
+    return {name: pid for name, pid in (services | brokers).items() if pid}
+
+
+def measure_cpu(pid: int) -> float:
+    """Return the CPU seconds of a process and its descendants, including those that have ended."""
+    total, process = 0.0, psutil.Process(pid)
+    for member in (process, *process.children(recursive=True)):
+        with suppress(psutil.Error):
+            total += sum(member.cpu_times()[:4])
+    return total
 
 
 def measure_memory(pid: int) -> int:
@@ -145,7 +264,18 @@ def measure_disk(folder: Path) -> int:
     return sum(512 * path.stat().st_blocks for path in folder.rglob("*") if path.is_file())
 
 
-if __name__ == "__main__":
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Measure an operator's site.")
+    parser.add_argument("phases", nargs="+", choices=("small", "large", "competition", "idle"))
+    parser.add_argument("--operators", type=int, default=1)
+    parser.add_argument("--tasks", type=int, default=2, help="in each project, after its baseline")
+    parser.add_argument("--large-project", type=Path, help="a folder that keeps the large project between runs")
+    arguments = parser.parse_args()
     configure_logging("benchmark", level="WARNING")
     with TemporaryDirectory(prefix="site-") as temporary:
-        asyncio.run(measure(Path(temporary)))
+        large_project = arguments.large_project or Path(temporary, "large")
+        asyncio.run(measure(Path(temporary), arguments.phases, arguments.operators, arguments.tasks, large_project))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,4 +1,4 @@
-"""Subclasses that keep Faust 0.15.3 from skipping records. They use its private names, so the version is pinned.
+"""Subclasses that keep Faust 0.15.3 from skipping records or stalling. They use private names, so Faust is pinned.
 
 During a rebalance or recovery Faust discards the records that it has fetched, and later seeks back to read them again.
 That loses records in four ways:
@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from faust.tables.manager import TableManager
-from faust.tables.recovery import Recovery
+from faust.tables.recovery import RebalanceAgain, Recovery, ServiceStopped
 from faust.transport.consumer import RecordMap
 from faust.transport.drivers.aiokafka import Consumer
 from faust.types import TP
@@ -21,6 +21,7 @@ from mode import Service
 
 from services.aggregator.progress import Progress
 from zarathustra.bus.records import Partition
+from zarathustra.telemetry.log import get_logger
 
 MISSING_SECONDS: Final = 2.0  # long enough for fetched changelog records to reach the table
 PAUSED_SECONDS: Final = 0.1
@@ -73,6 +74,17 @@ class GuardedConsumer(Consumer):
 
 
 class _GuardedRecovery(Recovery):
+    async def _wait(self, coro: Any, timeout: Any = None) -> None:
+        """Start the recovery again if a step times out. Faust takes that for a shutdown, and never recovers."""
+        try:
+            await super()._wait(coro, timeout)
+        except ServiceStopped:
+            if self.should_stop:
+                raise
+            get_logger(component="fold").warning("Table recovery timed out, and starts again", seconds=timeout)
+            self.signal_recovery_start.set()
+            raise RebalanceAgain from None
+
     async def on_recovery_completed(self, generation_id: int = 0) -> None:
         """Hold back records after a table recovery, until Faust has resumed the partitions and reset their offsets.
 

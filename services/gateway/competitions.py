@@ -9,7 +9,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.digests import commitment
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Missing
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.keccak import keccak
 from zarathustra.core.project import Project, ProjectStatus
@@ -96,6 +96,9 @@ class Competitions:
         if competition.phase is Phase.NONE:
             project = await self._market.fetch_stored_project(project_id)
             if project.head < project.submission_count:
-                first = await self._market.fetch_stored_submission(project_id, project.head)
+                try:
+                    first = await self._market.fetch_stored_submission(project_id, project.head)
+                except Missing as error:  # another of the provider's nodes responded; clients retry after this reason
+                    raise Invalid(Reason.WRONG_PHASE, "the gateway's RPC node does not have the commit yet") from error
                 return first.contributor, first.content
         return None

@@ -8,6 +8,7 @@ from typing import Final
 
 from aiohttp import web
 
+from services.gateway.files.inventory import COMPETITION, KEPT
 from services.gateway.files.manifests import MAX_OWNER_BYTES
 from services.gateway.files.replication import Replicator
 from services.gateway.files.unpaid import KEEP_SECONDS
@@ -16,8 +17,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.rate_limits.per_client import RateLimiter, name_client
-from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes
-from zarathustra.store.cid import parse_cid
+from zarathustra.runtime.uploads.receiver import IncomingFile, Receiver, build_upload_routes
+from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.node import find_block_id
 from zarathustra.store.port import ArtefactWriter
 
@@ -51,21 +52,34 @@ class FileUploads:
         client = self._admit(request)
         file = await read_file(request, MAX_ARTEFACT_BYTES, name="files")
         announced = find_block_id(request.query.get("cid", ""))
-        is_named = announced is not None and self._site.inventory.is_public(announced)
-        if not is_named:
+        if announced is not None and self._site.inventory.is_public(announced):
+            root = await self._store(file, named=announced)
+        else:
             await self._validate_room(request, client, file.size)
-        async with self._receiver.receive(file) as content:
-            cid = await identify(file, content)
-            if not is_named:
-                self._site.denylist.read().validate_file(cid)
-            elif parse_cid(cid) != announced:
-                raise Invalid(Reason.CID_MISMATCH, "the body is not the file that `cid` names")
-            root = parse_cid(await self._writer.add(content, is_pinned=False))
-        del content  # the next large file may be in memory by now
-        if not is_named:
+            root = await self._find_kept(file) or await self._store(file, named=None)
             await self._site.unpaid.add(root, client, file.size, is_for_competition=_is_competition(request))
         await self._replicator.note_stored(root)
         return web.json_response({"cid": root.cid}, status=201)
+
+    async def _find_kept(self, file: IncomingFile) -> BlockId | None:
+        """Return a file's root if another project already keeps it here. It is then neither read nor charged."""
+        if file.manifest is None:
+            return None
+        root, inventory = file.manifest.root, self._site.inventory
+        if root not in inventory.files or inventory.get_label(root) not in (KEPT, COMPETITION):
+            return None
+        self._site.denylist.read().validate_file(root.cid)
+        return root if await inventory.store.fetch_pins(root) else None  # the store may have lost its data
+
+    async def _store(self, file: IncomingFile, *, named: BlockId | None) -> BlockId:
+        """Receive a file into the store. `named` is the root that the chain has for it, if any."""
+        async with self._receiver.receive(file) as content:
+            cid = await identify(file, content)
+            if named is None:
+                self._site.denylist.read().validate_file(cid)
+            elif parse_cid(cid) != named:
+                raise Invalid(Reason.CID_MISMATCH, "the body is not the file that `cid` names")
+            return parse_cid(await self._writer.add(content, is_pinned=False))
 
     def _admit(self, request: web.Request) -> str:
         """Rate-limit a request, and return its client. Raises Retry while the gateway does not know what it holds."""

@@ -17,6 +17,7 @@ from tests.kit.gateway_files import MIB, FakeCatalog, FakePeers, MemoryBlocks, m
 from tests.kit.simulated_time import simulate
 from tests.kit.waiting import until
 from zarathustra.core.retention import Tier
+from zarathustra.runtime.uploads.manifest import compute_manifest
 from zarathustra.runtime.uploads.receiver import Receiver
 from zarathustra.runtime.uploads.spool import Spool
 from zarathustra.store.cid import BlockId, Codec, compute_block_id
@@ -212,3 +213,16 @@ async def test_raw_blocks_follow_the_trustless_gateway_specification(method: str
             assert (await port.http.request(method, f"/ipfs/{path}", headers=headers)).status == status, (path, headers)
         named = await port.http.request(method, f"/ipfs/{cid}", params={"format": "raw", "filename": 'é"\n.x'})
         assert named.headers["Content-Disposition"] == "attachment; filename=\"___.x\"; filename*=UTF-8''%C3%A9%22%0A.x"
+
+
+async def test_file_of_another_project_needs_no_upload_while_the_store_keeps_it() -> None:
+    base = make_file("base", MIB)
+    manifest = compute_manifest(base).encode()
+    async with Port().open() as port:
+        port.catalog.create(root := port.store.add(base))
+        await port.replicator.note_stored(root)
+        await until(lambda: root in port.store.pins)
+        assert await port.ask("/v1/files/blocks", manifest) == 201
+        port.store.pins.clear()
+        port.replicator.site.unpaid.uploads.clear()
+        assert await port.ask("/v1/files/blocks", manifest) == 202

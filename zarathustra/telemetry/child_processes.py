@@ -1,6 +1,8 @@
 """Measures the CPU time and memory of a process's descendants, which the `process_…` metrics leave out."""
 
 import os
+import sys
+import time
 from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +16,23 @@ ALL_TICKS: Final = slice(11, 15)  # user and system time, of the process and of 
 class Usage(NamedTuple):
     cpu_seconds: float
     resident_bytes: int  # shared pages count once for each process
+
+
+class Stopwatch:
+    """Measures how long work in this process and its descendants would take if nothing else ran on the machine."""
+
+    def __init__(self) -> None:
+        self._started = time.monotonic()
+        self._cpu_before = _read_cpu_seconds()
+
+    def read(self) -> float:
+        """Return the CPU seconds so far, or the elapsed time if that is less, as it is with several busy threads."""
+        return min(time.monotonic() - self._started, max(0.0, _read_cpu_seconds() - self._cpu_before))
+
+
+def _read_cpu_seconds() -> float:
+    has_proc = sys.platform == "linux"
+    return time.process_time() + measure_descendants().cpu_seconds if has_proc else time.monotonic()
 
 
 def measure_descendants() -> Usage:

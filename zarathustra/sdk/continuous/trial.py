@@ -2,7 +2,6 @@
 
 import re
 import secrets
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf
@@ -25,6 +24,7 @@ from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.evaluation.preflight import UNFINISHED
 from zarathustra.sdk.evaluation.unsandboxed import has_sandbox, score_unsandboxed
 from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.telemetry.child_processes import Stopwatch
 
 ROUNDING: Final = 1e-4  # two float32 implementations may differ by this share of the baseline's loss
 
@@ -64,7 +64,7 @@ def get_round_key(seed: Seed, number: int) -> bytes:
 
 
 class OperatorTrial(NamedTuple):
-    """The rounds' scores with the operators' code, and the mean time of a round."""
+    """The rounds' scores with the operators' code, and the mean CPU time of a round."""
 
     scores: Sequence[Micro]
     round_seconds: float
@@ -93,18 +93,19 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> Operator
     """
     files = artefacts.architecture, artefacts.evaluator, artefacts.parameters
     job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=trial.seed, data=artefacts.data, base=artefacts.base)
-    started = time.monotonic()
+    stopwatch = Stopwatch()
     try:
         async with Scorer() as scorer:
             is_sandboxed = await has_sandbox(scorer)
             scores = (await (scorer.score(job) if is_sandboxed else score_unsandboxed(job))).scores
+            seconds = stopwatch.read()  # while the sandboxed processes still exist
     except (Invalid, Retry) as error:
         if isinstance(error, Retry) and error.reason not in UNFINISHED:
             raise
         raise _explain_failure(error) from error
     _require_agreement(artefacts, trial, scores)
-    # A machine without a sandbox also lacks the operators' fast kernels, so torch's time is the better estimate there.
-    seconds = time.monotonic() - started if is_sandboxed else sum(trial_round.seconds for trial_round in trial.rounds)
+    if not is_sandboxed:  # this machine also lacks the operators' fast kernels, so torch's time is the better estimate
+        seconds = sum(trial_round.seconds for trial_round in trial.rounds)
     return OperatorTrial(scores, seconds / MIN_ROUNDS, is_sandboxed)
 
 

@@ -39,6 +39,7 @@ from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED, open_unsandbox
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.terms import MAX_COUNT
+from zarathustra.telemetry.child_processes import Stopwatch
 
 MIN_DRAWINGS: Final = 4  # number of seeds to try, each a full evaluation
 MAX_DRAWINGS: Final = 128
@@ -181,9 +182,9 @@ async def run_competition_preflight(
     does not match the evaluator, the baseline cannot be scored, or the terms allow too little time, and
     Retry(SANDBOX_UNAVAILABLE) if this machine fails the engine's self-test.
     """
-    started = time.monotonic()
+    stopwatch = Stopwatch()
     (scores,) = await score_test_set(artefacts, test_set)
-    seconds = max(time.monotonic() - started, estimate_ceiling_seconds(artefacts, terms))
+    seconds = max(stopwatch.read(), estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
     try:
         training = await asyncio.to_thread(_score_on_rows, artefacts, terms.rounds)
@@ -241,17 +242,17 @@ def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> Scoring
 async def _score_on_many_seeds(score: Score, job: ScoringJob) -> tuple[dict[Seed, ModelRun], float]:
     """Score the job, then repeat it with new seeds while time allows, because some evaluators fail only on rare data.
 
-    Returns the runs by seed, and the average seconds per run.
+    Returns the runs by seed, and the average CPU seconds per run.
     """
-    started = time.monotonic()
+    started, stopwatch = time.monotonic(), Stopwatch()
     runs = {job.seed: await _score_initial(score, job)}
-    if (seconds := time.monotonic() - started) > SLOW_SECONDS:
-        return runs, seconds
-    started = time.monotonic()  # the process is warm now
+    if time.monotonic() - started > SLOW_SECONDS:
+        return runs, stopwatch.read()
+    started, stopwatch = time.monotonic(), Stopwatch()  # the process is warm now
     while len(runs) < MIN_DRAWINGS or (len(runs) < MAX_DRAWINGS and time.monotonic() < started + DRAWING_SECONDS):
         seed = Seed(secrets.token_bytes(32))
         runs[seed] = await _score_initial(score, replace(job, seed=seed))
-    return runs, (time.monotonic() - started) / (len(runs) - 1)
+    return runs, stopwatch.read() / (len(runs) - 1)
 
 
 async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:

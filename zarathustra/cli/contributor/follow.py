@@ -36,8 +36,10 @@ from zarathustra.core.formatting.amounts import Token, format_cost, format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project, SubmissionStatus
+from zarathustra.core.rewards import Ledger
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import describe_next_step, format_proven_gain
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules
@@ -46,6 +48,7 @@ from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pacing import OncePerBlock
+from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.listing import describe_progress
 from zarathustra.sdk.projects.quotes import EntryQuote, fetch_best_offer, quote_submission
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
@@ -84,19 +87,23 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     offer = {"reward": found.offer.reward, "obstacle": found.offer.obstacle}
     won = f"up to {token.format(found.offer.reward)}; the project can pay up to {found.offer.winners} more winners"
     if measure.goal is not None:
-        won = describe_next_step(measure, project.champion_score, params, token)
+        won = describe_next_step(measure, project.champion_score, params, token, Ledger.of(project))
+    cap = describe_cap(params, token)
+    warnings = read(network, lambda reader: fetch_contributor_warnings(reader, ProjectId(project_id)))
     kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
     rows = {
         "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
         "after a miss": f"{kept}; a worse or invalid model loses the bond",
         "gas": f"at most {format_cost(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
+        **({"cap": cap} if cap else {}),
         "gain needed": format_signed_gain(measure, params.min_gain, project.champion_score),
         "queue": f"{ahead} ahead",
         "your balance": format_ether(found.balance),
+        **({"warning": " ".join(warnings)} if warnings else {}),
     }
     document = {"project_id": project_id, "bond": found.payment, "gas_cost": found.gas_cost, **terms, **offer}
-    echo_command_result(document, rows, as_json=as_json)
+    echo_command_result({**document, "warnings": warnings}, rows, as_json=as_json)
 
 
 async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_json: bool) -> None:

@@ -1,0 +1,1 @@
+"""Measures the incentives of a project with a goal."""

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Final, Generic, TypeVar
 
-from zarathustra.chain.calls import fetch_head, fetch_header
+from zarathustra.chain.calls import build_header_call, fetch_head
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Retry
 from zarathustra.core.reorgs import Header
@@ -13,7 +13,7 @@ from zarathustra.core.slots import compute_wait, follows_slots
 from zarathustra.core.types import BlockNumber
 from zarathustra.system.loop_clock import get_time
 
-SAMPLE_BLOCKS: Final = 4  # that must have come in slots
+SAMPLE_BLOCKS: Final = 4  # each must fit the slots, because a single pause on another chain may do so by chance
 FIRST_CHECK_SECONDS: Final = 0.5  # a wait that ends at once needs no check
 CHECK_SECONDS: Final = 120.0
 
@@ -49,5 +49,7 @@ class OncePerBlock(Generic[T]):
         self._next_check = get_time() + CHECK_SECONDS
         with suppress(Retry):  # the read itself reports an outage
             head = await fetch_head(self._rpc)
-            earlier = await fetch_header(self._rpc, BlockNumber(max(0, head.number - SAMPLE_BLOCKS)))
-            self._slot_block = head if earlier and follows_slots(earlier, head, self._now_s()) else None
+            numbers = [BlockNumber(max(0, head.number - depth)) for depth in range(1, SAMPLE_BLOCKS + 1)]
+            earlier = await self._rpc.call_many([build_header_call(number) for number in numbers])
+            has_slots = all(header and follows_slots(header, head, self._now_s()) for header in earlier)
+            self._slot_block = head if has_slots else None

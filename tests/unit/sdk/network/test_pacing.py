@@ -6,6 +6,7 @@ import pytest
 
 from tests.kit.chain.slot_node import SlotNode
 from tests.kit.simulated_time import now_ms, simulate
+from zarathustra.chain.calls import fetch_head
 from zarathustra.sdk.network.pacing import OncePerBlock
 
 
@@ -29,6 +30,19 @@ def test_ten_minutes_of_polls_see_every_block(block_seconds: int, is_private: bo
         mining.cancel()
         assert len(reads) == expected_reads
         assert set(reads) == set(range(reads[0], reads[-1] + 1))
-        assert node.calls.total() <= 10
+        assert node.calls.total() <= 25
+
+    simulate(play())
+
+
+def test_pause_of_a_chain_that_mines_on_demand_is_not_taken_for_slots() -> None:
+    async def play() -> None:
+        node = SlotNode()
+        poll = OncePerBlock(node, lambda: fetch_head(node), lambda: now_ms() / 1_000)
+        await asyncio.sleep(60)
+        node.mine()
+        for number in (2, 3):
+            node.mine()
+            assert (await poll()).number == number
 
     simulate(play())

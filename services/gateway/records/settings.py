@@ -25,7 +25,9 @@ class RecordSettings(BusSettings):
     peer_networks: tuple[str, ...] = setting(
         "private address ranges (CIDR) in which peers may be; also allows plain HTTP", default=()
     )
-    poll_seconds: float = setting("average interval between polls for the chain head during work", default=2.0)
+    poll_seconds: float = setting(
+        "interval between polls for the chain head during work; on Ethereum, only while a block is late", default=2.0
+    )
 
     def list_contradictions(self) -> list[str]:
         """Return an error message for a malformed address range."""

@@ -15,8 +15,8 @@ from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.competitions.creating.drafts import Draft
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
+from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.network.config import Network
 
 Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that it then forbids, and why
@@ -132,8 +132,8 @@ def init_module_competition(
 ) -> tuple[Draft, Options]:
     """Build the module that the options name, and write its competition."""
     with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
-        from zarathustra.sdk.competitions.creating.modules.creation import create_module_competition  # needs torch
         from zarathustra.sdk.continuous.model_source import build_module, load_function
+        from zarathustra.sdk.module_competitions.creation import create_module_competition  # needs torch
 
         settings = dict(given)
         module, source = build_module(settings.pop("module"), settings.pop("weights", None))

@@ -16,10 +16,10 @@ from zarathustra.sdk.accounts.profiles import load_profile
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.competitions.creating.drafts import Draft
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions, list_class_names
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
+from zarathustra.sdk.module_competitions.options import ModuleOptions, list_class_names
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.publishing.check_report import CheckReport
@@ -276,7 +276,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     )
     settings, connect = _find_network(network)
     if module is not None:
-        from zarathustra.sdk.competitions.creating.modules.creation import create_module_competition  # needs torch
+        from zarathustra.sdk.module_competitions.creation import create_module_competition  # needs torch
 
         draft = run_sync(create_module_competition(Path(folder), data, own, options, settings, connect))
     else:

@@ -13,8 +13,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import concatenate_rows
 from zarathustra.drafting.options import Options
 from zarathustra.files.weights import encode_weights
-from zarathustra.sdk.competitions.creating.modules.creation import create_module_competition
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
+from zarathustra.sdk.module_competitions.creation import create_module_competition
+from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -6,8 +6,8 @@ import torch
 from torch import nn
 
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.competitions.creating.modules.leaks import check_leaks
-from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
+from zarathustra.sdk.module_competitions.leaks import check_leaks
+from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
 LENGTH, VOCABULARY = 10, 16
 TEXT = np.random.default_rng(0).integers(1, VOCABULARY, (40, LENGTH + 1))

@@ -14,7 +14,7 @@ from zarathustra.drafting.options import Options
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.sdk.competitions.creating.finished_round import FinishedRound, fetch_finished_round
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
+from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.network.client import OpenReader, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec

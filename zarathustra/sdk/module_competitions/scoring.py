@@ -33,9 +33,9 @@ from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_8
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import join_blocks, score_blocks, validate_baseline
 from zarathustra.scoring.rows import RowScorer
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
-from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
 from zarathustra.sdk.continuous.torch_model import map_arrays
+from zarathustra.sdk.module_competitions.options import ModuleOptions
+from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
 BATCH_ROWS: Final = 8  # a language model's logits are large
 PROBED_ROWS: Final = 64

@@ -24,20 +24,20 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft, set_gain_rule, write_draft
-from zarathustra.sdk.competitions.creating.modules import scoring
-from zarathustra.sdk.competitions.creating.modules.description import (
+from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
+from zarathustra.sdk.competitions.sealing import load_secrets
+from zarathustra.sdk.module_competitions import scoring
+from zarathustra.sdk.module_competitions.description import (
     build_attachments,
     find_class_names,
     write_metadata,
 )
-from zarathustra.sdk.competitions.creating.modules.leaks import check_leaks, list_captured_tensors
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions, settle_options
-from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline, build_pipeline, convert_pipeline
-from zarathustra.sdk.competitions.creating.modules.rounds import History, continue_round, fetch_history
-from zarathustra.sdk.competitions.creating.modules.rows import Rows, prepare_rows
-from zarathustra.sdk.competitions.creating.modules.splitting import count_leaderboard_rows
-from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
-from zarathustra.sdk.competitions.sealing import load_secrets
+from zarathustra.sdk.module_competitions.leaks import check_leaks, list_captured_tensors
+from zarathustra.sdk.module_competitions.options import ModuleOptions, settle_options
+from zarathustra.sdk.module_competitions.pipeline import Pipeline, build_pipeline, convert_pipeline
+from zarathustra.sdk.module_competitions.rounds import History, continue_round, fetch_history
+from zarathustra.sdk.module_competitions.rows import Rows, prepare_rows
+from zarathustra.sdk.module_competitions.splitting import count_leaderboard_rows
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.folder import require_empty

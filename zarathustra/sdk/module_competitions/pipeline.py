@@ -23,8 +23,8 @@ from zarathustra.files.state_dicts import COMPILED
 from zarathustra.formats.architecture import ARCHITECTURE_4, ARCHITECTURE_5, MAX_INPUTS, MODULE_FORMATS
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.module_state import CALL_NOTE
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
 from zarathustra.sdk.continuous.torch_model import apply_call, replace_forward
+from zarathustra.sdk.module_competitions.options import ModuleOptions
 
 Batch = Mapping[str, Tensor]
 

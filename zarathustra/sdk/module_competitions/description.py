@@ -12,10 +12,10 @@ from zarathustra.files.adapters import describe_adapter
 from zarathustra.formats import metadata
 from zarathustra.formats.source_checks import check_secrets
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
-from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
 from zarathustra.sdk.continuous.conversion import check_adapter
 from zarathustra.sdk.continuous.model_source import find_source
+from zarathustra.sdk.module_competitions.options import ModuleOptions
+from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
 MAX_OWN_BYTES: Final = metadata.MAX_BYTES * 3 // 4  # publishing adds keys, and indents the lists
 TOKENS: Final = "input_ids"

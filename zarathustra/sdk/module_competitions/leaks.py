@@ -15,8 +15,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, select_rows
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
 from zarathustra.sdk.continuous.torch_model import list_arrays, map_arrays
+from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
 COMPARED_ROWS: Final = 256
 PROBED_POSITIONS: Final = 12

@@ -17,11 +17,11 @@ from zarathustra.datasets.arrays import (
 from zarathustra.drafting.options import Options
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.competitions.creating.modules.leaks import find_ignored_inputs
-from zarathustra.sdk.competitions.creating.modules.options import ModuleOptions
-from zarathustra.sdk.competitions.creating.modules.pipeline import Pipeline
-from zarathustra.sdk.competitions.creating.modules.rounds import History, list_released_rows
-from zarathustra.sdk.competitions.creating.modules.splitting import check_groups, choose_test_rows
+from zarathustra.sdk.module_competitions.leaks import find_ignored_inputs
+from zarathustra.sdk.module_competitions.options import ModuleOptions
+from zarathustra.sdk.module_competitions.pipeline import Pipeline
+from zarathustra.sdk.module_competitions.rounds import History, list_released_rows
+from zarathustra.sdk.module_competitions.splitting import check_groups, choose_test_rows
 
 
 @dataclass(frozen=True)

@@ -157,7 +157,9 @@ async def settle_lone_tasks(bench: Bench, name: str, folder: Path, tasks: int) -
             waited = time.monotonic() - revealed_at
         if submission.outcome not in SCORED:
             raise RuntimeError(f"the model was not scored: {submission.outcome.name}")
-        blocks = {type(seen.fact).__name__: seen.block_number for seen in await fetch_events(reader, project_id, index)}
+        blocks = {
+            type(seen.fact).__name__: seen.block_number or 0 for seen in await fetch_events(reader, project_id, index)
+        }
         hourly_credits = compute_credits(bench.provider.calls["contributor"]) * 3_600 / waited
         print(f"from reveal to verdict: {blocks['TaskSubmitted'] - blocks['TaskOpened']} blocks")
         print(f"the contributor waited {waited:.0f} s, at {hourly_credits:,.0f} credits an hour", flush=True)

@@ -15,7 +15,7 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.supervised import OFFERED_METRICS
-from zarathustra.sdk.network.client import OpenReader, Reader
+from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.champions import select_champion
 from zarathustra.sdk.projects.definition import Artefacts
@@ -32,12 +32,6 @@ class PublicModel:
 
     def load_into(self, module: nn.Module) -> None:
         load_weights(module, self.files.architecture, self.files.parameters, self.files.base)
-
-
-async def load_predecessor(module: nn.Module, after: int, network: Network | None, connect: OpenReader) -> ProjectSpec:
-    """Load the champion of the project `after` into the module, and return that project's description."""
-    async with connect(require_network(network)) as reader:
-        return (await load_last_champion(reader, module, after)).files.spec
 
 
 def require_network(network: Network | None) -> Network:

@@ -144,7 +144,7 @@ def _compute_gradient(pipeline: Pipeline, outputs: Any, batch: dict[str, Tensor]
 def _flatten(outputs: Any) -> Tensor:
     """Return the first row of all outputs as one vector."""
     return torch.cat(
-        [torch.atleast_1d(output.detach())[0].flatten().float() for output in list_arrays(outputs).values()]
+        [(output[0] if output.ndim else output).detach().flatten().float() for output in list_arrays(outputs).values()]
     )
 
 
@@ -165,7 +165,8 @@ def find_ignored_inputs(pipeline: Pipeline, training: Arrays) -> list[str]:
 
 def list_captured_tensors(*functions: object) -> list[str]:
     """Return the names of the tensors that functions read besides their arguments. The graph can make them public."""
-    names, pending = [], [function for function in functions if callable(function)]
+    names = []
+    pending: list[Callable[..., Any]] = [function for function in functions if callable(function)]
     for function in pending:
         for name, value in _iter_captured(function):
             if isinstance(value, Tensor | np.ndarray) or (isinstance(value, nn.Module) and value.state_dict()):

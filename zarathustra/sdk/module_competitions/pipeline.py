@@ -134,7 +134,7 @@ def build_pipeline(own: ModuleOptions, training: ArraySet, options: Options) -> 
     if not targets:
         raise Invalid(Reason.BAD_SETTING, f"pass `target`, the column to predict, from {columns}{remark}")
 
-    module = own.module.module if isinstance(own.module, nn.DataParallel) else own.module
+    module: nn.Module = own.module.module if isinstance(own.module, nn.DataParallel) else own.module
     module = apply_call(getattr(module, COMPILED, module), own.call)
     pipeline = Pipeline(module, own.loss, inputs, targets, options.weight, _takes_keywords(module, inputs))
     _require_valid_columns(pipeline)
@@ -145,7 +145,7 @@ def _choose_targets(training: ArraySet, options: Options) -> list[str]:
     """Return the owner's targets, or else the only column with a usual name."""
     if options.target:
         return list(dict.fromkeys([options.target, *options.other_targets]))
-    usual = [name for name in USUAL_TARGETS if name in training.arrays]
+    usual: list[str] = [name for name in USUAL_TARGETS if name in training.arrays]
     return usual if len(usual) == 1 else []
 
 

@@ -454,8 +454,8 @@ def _add_best_offer(project: Project, offer: Offer) -> Project:
     if project.measure is not None and project.champion_score is not None:
         headroom = project.measure.find_headroom(project.champion_score, terms.min_gain)
         rule, rate = RewardRule[terms.reward_rule], int(terms.reward_rate)
-        project = replace(project, has_reached_goal=project.measure.has_reached_goal(project.champion_score))
         unpaid = compute_unpaid(terms.rewards, project.ledger, project.champion_score + (headroom or 0))
+        project = replace(project, has_reached_goal=project.measure.has_reached_goal(project.champion_score))
         offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate, unpaid=unpaid)
     return replace(
         project, obstacle=offer.obstacle, reward=str(offer.reward), winners=offer.winners, lacks_funds=offer.lacks_funds

@@ -26,6 +26,7 @@ from zarathustra.formats.strict_json import encode_document
 from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft, set_gain_rule, write_draft
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
 from zarathustra.sdk.competitions.sealing import load_secrets
+from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION, SCORE_NAMES
 from zarathustra.sdk.module_competitions import scoring
 from zarathustra.sdk.module_competitions.description import (
     build_attachments,
@@ -82,6 +83,8 @@ def build_module_parts(
         raise Invalid(
             Reason.BAD_SETTING, "pass a `metric`, such as 'log-loss', 'accuracy' or 'rmse', or your own `loss`"
         )
+    if own.loss is not None and own.higher_is_better is None and SCORE_NAMES.search(own.name or ""):
+        raise Invalid(Reason.BAD_SETTING, f"the prize would go to the lowest {own.name}: {CHOOSE_DIRECTION}")
     options.progress("reading the rows")
     training = read_array_set(data, "training", dropped=options.dropped, group=options.group)
     pipeline = build_pipeline(own, training, options)
@@ -126,6 +129,8 @@ def _convert_and_score(pipeline: Pipeline, rows: Rows, own: ModuleOptions, optio
     warnings = []
     if pipeline.loss is not None:
         warnings += scoring.check_loss(pipeline, hidden, is_higher_better=bool(own.higher_is_better))
+        if warnings and own.higher_is_better is None:  # the probe could not confirm the default
+            warnings.append(f"You stated no direction, so the lowest value wins: {CHOOSE_DIRECTION}.")
 
     options.progress("converting the module")
     converted = convert_pipeline(pipeline, select_rows(rows.public, EXAMPLE), options.formats)
@@ -147,6 +152,8 @@ def _convert_and_score(pipeline: Pipeline, rows: Rows, own: ModuleOptions, optio
     notes["rows"] = f"{public}, {test_set.rows:,} hidden"
     on_operators = spec.measure.format_score(mean_score(scores))
     notes["score"] = f"{on_operators} on operators, and {spec.measure.format_value(in_torch)} in torch"
+    if pipeline.loss is not None:
+        notes["direction"] = "higher is better" if own.higher_is_better else "lower is better"
     return Parts(
         architecture=architecture,
         baseline=converted.weights,

@@ -1,5 +1,6 @@
 """Reads the owner's training, validation and test rows, and decides which test rows count."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from zarathustra.core.errors import Invalid
@@ -9,6 +10,7 @@ from zarathustra.datasets.arrays import (
     ArraySet,
     concatenate_rows,
     count_rows,
+    hash_rows,
     read_array_set,
     require_capacity,
     require_same_columns,
@@ -51,6 +53,8 @@ def prepare_rows(
     ignored = find_ignored_inputs(pipeline, public)
     inputs = [name for name in pipeline.inputs if name not in ignored] or pipeline.inputs  # an id would hide a repeat
     warnings = [f"The module ignores the column {name}, which becomes public unless you `drop` it." for name in ignored]
+    if "validation rows" in known:
+        warnings += _check_validation_rows(training.arrays, known["validation rows"], inputs)
     if history is not None:
         released, unchecked = list_released_rows(history, test.arrays, inputs)
         known |= released
@@ -63,6 +67,12 @@ def prepare_rows(
     if options.group:
         warnings += check_groups(training, groups, options.group, options.minimums)
     return Rows(public, count_rows(public) - count, select_rows(test.arrays, chosen), groups, warnings)
+
+
+def _check_validation_rows(training: Arrays, validation: Arrays, inputs: Sequence[str]) -> list[str]:
+    trained_on = set(hash_rows(training, inputs))
+    repeats = sum(digest in trained_on for digest in hash_rows(validation, inputs))
+    return [f"{repeats:,} validation rows repeat training rows, so they reward memorizing."] if repeats else []
 
 
 def _read_like(training: ArraySet, data: object, part: str, options: Options) -> ArraySet:

@@ -195,7 +195,9 @@ def _list_warnings(report: CheckReport) -> list[str]:
     estimate = project.spec.metadata.baseline_score
     loss = compute_loss(project.measure, tried.test_score)
     low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
-    if high > MAX_LOSS_RATIO * low + MIN_FULL_GAIN:
+    # A module's estimate comes from the test set itself, and is only rounded, by less than the margin of a proof.
+    plausible = low + (project.spec.metadata.margin or 0) if project.spec.has_own_module else MAX_LOSS_RATIO * low
+    if high > plausible + MIN_FULL_GAIN:
         loss = Micro(int(float(f"{loss:.3g}")))  # the exact score on the hidden rows must not be published
         has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not terms.is_class
         in_terms = f", and baseline_loss = {loss / ONE:.6f} in terms.toml" if has_prize else ""

@@ -12,6 +12,7 @@ from torch import nn
 
 from tests.kit import module_competitions
 from tests.kit.module_competitions import Classifier, build_rows, create, cross_entropy
+from zarathustra import check_project
 from zarathustra.cli.main import cli
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
@@ -79,6 +80,24 @@ def test_ignored_index_hides_no_duplicate_and_keeps_its_small_type(tmp_path):
     assert "ignores the column index" in draft.warnings[0]
     assert "300 repeat training rows" in draft.warnings[1]
     assert load(load_project(tmp_path / "p").artefacts.data)["index"].dtype == np.uint16
+
+
+def test_score_without_a_direction_is_refused_or_gets_a_warning(tmp_path):
+    options = {"module": Classifier(0), "loss": lambda logits, label: logits.sigmoid()[:, 0] + label}
+    with pytest.raises(Invalid, match="would go to the lowest accuracy"):
+        create(tmp_path / "p", **options, metric="accuracy")
+    draft = create(tmp_path / "p", **options, metric="overlap")
+    assert draft.notes["direction"] == "lower is better"
+    assert "You stated no direction" in " ".join(draft.warnings)
+
+
+def test_known_validation_rows_and_a_replaced_baseline_get_warnings(tmp_path):
+    draft = create(tmp_path / "p", validation=select_rows(TRAIN, slice(40)))
+    assert draft.warnings[0].startswith("40 validation rows repeat")
+    assert check_project(tmp_path / "p").warnings == []
+    weights = encode_weights(Classifier(1.5).state_dict(), draft.artefacts.spec.architecture)
+    (tmp_path / "p" / "initial.safetensors").write_bytes(weights)
+    assert "If you have replaced it" in check_project(tmp_path / "p").warnings[0]
 
 
 def test_groups_stay_together(tmp_path):

@@ -86,7 +86,7 @@ NIGHTLY_NETWORK_TESTS = {
     "examples": ["e2e/devnet/test_examples.py"],
     "pretrained": ["e2e/devnet/test_pretrained.py"],
     "rehearsal": ["e2e/deploy/test_rehearsal.py"],
-    "one-server": ["e2e/deploy/test_one_server.py"],
+    "one-server": ["e2e/deploy/test_one_server.py", "e2e/deploy/test_market_upgrade.py"],
     "classroom": ["e2e/deploy/test_classroom.py"],
     "alert-drill": ["e2e/devnet/test_alert_drill.py"],
     "kubernetes": ["k8s"],

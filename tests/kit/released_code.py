@@ -7,7 +7,15 @@ from zipfile import ZipFile
 
 from tests.kit.paths import ROOT
 
-LAST_UNCAPPED, LAST_UNCAPPED_TAG = "1a8cd756", "0.8.0.dev0"  # the last release that deploys contracts 0.6.0
+TAG_0_8 = "0.8.0.dev0"  # of its image
+
+
+def extract_release_0_8(folder: Path) -> Path:
+    """Extract all of the last release that deploys contracts 0.6.0, with this checkout's kernels and programs."""
+    extract_release("1a8cd756", folder, ".")
+    for built in (".cache", "zarathustra/scoring/float32/lib"):
+        (folder / built).symlink_to(ROOT / built)
+    return folder
 
 
 def extract_release(commit: str, folder: Path, *more_paths: str) -> Path:

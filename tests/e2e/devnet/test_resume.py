@@ -10,8 +10,9 @@ import pytest
 from devnet.contributor import collect_reward, publish_example, submit_model
 from devnet.up import PASSWORD
 from tests.kit.demo import START_SECONDS, DemoProcess, start_demo, wait_until_gone
+from tests.kit.released_code import extract_release_0_8
 from tests.kit.waiting import until
-from zarathustra.core.project import ProjectStatus
+from zarathustra.core.project import ProjectStatus, market_of
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network
@@ -55,6 +56,28 @@ async def test_resumed_network_pays_a_submission_from_before_ctrl_c(tmp_path: Pa
     async with start_demo("up", tmp_path) as killed:
         await killed.read_until("was killed", timeout_s=START_SECONDS)
         assert await killed.read_to_end(timeout_s=START_SECONDS) == 2
+
+
+@pytest.mark.slow
+async def test_network_of_0_8_0_gets_the_new_market_and_keeps_its_project(tmp_path: Path) -> None:
+    code = extract_release_0_8(tmp_path / "release")
+    folder = tmp_path / "network"
+    async with start_demo("up", folder, environment={"PYTHONPATH": str(code), "PYTHONSAFEPATH": "1"}) as old:
+        await read_hints(old)
+        await interrupt(old)
+
+    async with start_demo("up", folder, "--add-market") as new, asyncio.timeout(START_SECONDS):
+        await read_hints(new)
+        key = load_ecdsa_keystore(folder / "development-contributor.json", PASSWORD)
+        async with open_client(load_network(folder / "previous-network.json"), key) as client:
+            await collect_reward(client, PROJECT, await submit_model(client, PROJECT))
+        async with open_client(network := load_network(folder / "network.json"), key) as client:
+            later = await publish_example(client, network)
+            assert market_of(later) == 1
+            await wait_for_project_open(client.reader, later)
+            await collect_reward(client, later, await submit_model(client, later))
+            assert await client.reader.market.fetch_min_fee(network.tokens["USDC"])
+        await interrupt(new)
 
 
 async def read_hints(demo: DemoProcess) -> list[str]:

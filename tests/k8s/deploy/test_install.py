@@ -28,11 +28,15 @@ from tests.kit.kubernetes.external_metrics import serve_external_metrics
 from tests.kit.kubernetes.node import run_node
 from tests.kit.kubernetes.programs import write_kafka
 from tests.kit.kubernetes.prometheus import Prometheus, run_prometheus
+from tests.kit.paths import ROOT
+from tests.kit.released_code import TAG_0_8, extract_release_0_8
 from tests.kit.signing.certificates import make_certificates
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import TaskOpened, TaskSubmitted
+from zarathustra.core.project import market_of
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Client, open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
@@ -43,14 +47,17 @@ from zarathustra.signing.keys import EcdsaSecretKey
 
 NAMESPACE = "network"
 SIGNERS = CHART / "ci" / "signer.yaml"
+ON_FAKE_NODE = (
+    "--set=settings.PEER_NETWORKS=127.77.0.0/16",  # the fake node's pods
+    "--set=testnet.chain.blockSeconds=1",
+    "--set=testnet.contributor=false",  # it would run again in each of a dozen revisions
+)
 VALUES = (
     f"--values={TESTNET}",
     f"--values={SIGNERS}",
     "--set=settings.SIGNER_CA_FILE.key=ca.crt",
-    "--set=settings.PEER_NETWORKS=127.77.0.0/16",  # the fake node's pods
     "--set=services.validator.replicas=1",
-    "--set=testnet.chain.blockSeconds=1",
-    "--set=testnet.contributor=false",  # it would run again in each of a dozen revisions
+    *ON_FAKE_NODE,
 )
 GAP_SECONDS = 2.0  # pause between publishing two projects
 BURST = 6  # concurrent projects, enough to exceed the lag target of one replica
@@ -105,6 +112,30 @@ async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(
 
         await helm(api, "uninstall", "net", "--wait", PATIENCE)
         await wait_until(lambda: has_no_pods(api), seconds=60)
+
+
+@pytest.mark.slow
+async def test_testnet_of_0_8_0_gets_the_new_market_only_on_request(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    programs = find_programs()
+    skip_without_geth()
+    monkeypatch.setenv("PATH", str(find_geth().parent), prepend=os.pathsep)
+    write_kafka(tmp_path / "opt")
+    code = extract_release_0_8(tmp_path / "release")
+    values = (f"--values={TESTNET}", *ON_FAKE_NODE, "--set=testnet.operators=1", "--wait", "--wait-for-jobs", PATIENCE)
+    async with run_control_plane(programs, tmp_path) as api, run_node(api, tmp_path / "node", tmp_path / "opt") as node:
+        node.releases[TAG_0_8] = code
+        await api.ask("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
+        await create_chain_volume(api)
+        await helm(api, "install", "net", code / CHART.relative_to(ROOT), *values)
+        request = [f"--set=testnet.addMarket={NEWEST.name}"]
+        for options, market in (([], 0), (request, 1), ([], 1)):
+            await helm(api, "upgrade", "net", CHART, *values, *options)
+            project_id = await publish(api, tmp_path)
+            assert market_of(project_id) == market
+            async with open_account(api, tmp_path) as client, asyncio.timeout(SETTLE_SECONDS):
+                await wait_for_project_open(client.reader, project_id)
 
 
 async def check_monitoring(api: Api, prometheus: Prometheus) -> None:

@@ -54,6 +54,7 @@ class Node:
     api: Api
     directory: Path
     opt: Path
+    releases: dict[str, Path] = field(default_factory=dict)  # by image tag, code to run instead of this checkout
     _pods: dict[str, asyncio.Task[None]] = field(default_factory=dict)
     _numbers: dict[str, int] = field(default_factory=dict)  # by name, so clients of a StatefulSet's pod can reconnect
 
@@ -244,6 +245,8 @@ class _Pod:
             "DIRECTORY": str(ROOT),
             **{entry["name"]: await self._read(entry) for entry in container.get("env", [])},
         }
+        if code := self.node.releases.get(container["image"].rpartition(":")[2]):
+            environment |= {"OPT": str(code), "PYTHONPATH": "/opt", "DIRECTORY": "/opt"}
         log = self.node.directory / "logs" / f"{self.pod['metadata']['name']}.{container['name']}.log"
         log.parent.mkdir(exist_ok=True)
         enter = ["unshare", "--mount", "--propagation=private", "sh", "-ec", ENTER, "enter", *pairs, "--", *words]

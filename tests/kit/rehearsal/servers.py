@@ -139,6 +139,11 @@ class Containers(Server):
 class Processes(Server):
     """A server whose services are processes of this checkout, each with its own address, mounts and hosts file."""
 
+    @property
+    def releases(self) -> Path:
+        """The folder with earlier releases' code, by image tag. Services with such an image run that code instead."""
+        return self.root / "releases"
+
     def compose(self, options: list[str], arguments: list[str], directory: Path) -> str:
         services = self.resolve(["docker-compose", *options], directory)["services"]
         match arguments:
@@ -246,9 +251,10 @@ class Processes(Server):
         ]
 
     def _build_environment(self, service: Service) -> dict[str, str]:
+        code = self.releases / service["image"].rpartition(":")[2]
         image = {
             "PATH": os.environ["PATH"],
-            "PYTHONPATH": str(ROOT),
+            "PYTHONPATH": str(code if code.exists() else ROOT),
             "HOME": "/run",
             "GETH": os.getenv("DEVNET_GETH", ""),
         }

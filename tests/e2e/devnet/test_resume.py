@@ -74,6 +74,7 @@ async def test_network_of_0_8_0_gets_the_new_market_and_keeps_its_project(tmp_pa
         async with open_client(network := load_network(folder / "network.json"), key) as client:
             later = await publish_example(client, network)
             assert market_of(later) == 1
+            assert "evaluator/8" in network.formats
             await wait_for_project_open(client.reader, later)
             await collect_reward(client, later, await submit_model(client, later))
             assert await client.reader.market.fetch_min_fee(network.tokens["USDC"])

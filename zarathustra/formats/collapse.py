@@ -55,7 +55,8 @@ class Collapse(NamedTuple):
         earlier = f"An earlier champion, submission {fallback.index}," if fallback.index else "The baseline"
         return (
             f"The champion's score has collapsed, so it may fail badly on rare inputs: {history}. "
-            f"{earlier} averages {measure.format_value(fallback.average(measure))}."
+            f"{earlier} averages {measure.format_value(fallback.average(measure))}, but a few tests can miss the "
+            "same failure, so compare the earlier champions on many samples."
         )
 
 

@@ -34,6 +34,12 @@ def evaluate(model, rng):
     x = rng.choice([-1.0, 1.0], (256, 1))
     return -abs(model(x) - 0.4 * x)
 """
+RARE_FAILURE = """
+def evaluate(model, rng):
+    x = rng.choice([-1.0, 1.0], (256, 1))
+    y = model(x)
+    return abs(y - x) + 1000 * (rng.random() < 0.05) * (abs(y) > 0.7)
+"""
 
 
 class Line:
@@ -92,9 +98,11 @@ async def test_owner_is_warned_of_a_collapse_and_goes_back(line, tmp_path):
 
     for command in ("show 2", "pull 2 entry", "export 2 last.onnx", "export 2 last --hugging-face"):
         assert "--champion 1" in await line.run(f"project {command}"), command
+    assert "has collapsed" in (tmp_path / "last/README.md").read_text()
     assert '"fallback_champion": 1' in await line.run("project show 2 --json")
 
     assert "collapsed" not in await line.run("project pull 2 entry --champion 1")
+    assert "weights of submission 1" in (tmp_path / "entry/brief.md").read_text()
     for target in ("hub --hugging-face", "model.onnx"):
         assert "submission 1, an earlier champion" in await line.run(f"project export 2 {target} --champion 1")
     for path in ("entry/champion.safetensors", "hub/model.safetensors"):
@@ -151,6 +159,15 @@ async def test_successor_starts_from_the_model_that_suits_its_evaluator(line, tm
     await publish_project(line.client, files, LINE_TERMS)
     await line.create("third", after=3, metric="mae", goal=0.01)
     assert load_artefacts(tmp_path / "third").parameters == build_model(0.25)
+
+
+async def test_successor_of_a_collapsed_champion_starts_without_its_rare_failure(line, tmp_path):
+    await line.settle(0.5, 0.25)
+    await line.settle(100.0, 100.0)
+
+    await line.create("next", RARE_FAILURE)
+
+    assert load_artefacts(tmp_path / "next").parameters == build_model(0.5)
 
 
 async def test_successor_names_a_model_that_the_network_has_lost(line, monkeypatch):

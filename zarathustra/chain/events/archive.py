@@ -44,13 +44,20 @@ OnGap = Callable[[range], None]
 
 
 async def fetch_all_logs(
-    rpc: Rpc, log_filter: LogFilter, deployed_at: BlockNumber, *, on_gap: OnGap | None = None
+    rpc: Rpc,
+    log_filter: LogFilter,
+    deployed_at: BlockNumber,
+    *,
+    on_gap: OnGap | None = None,
+    last: BlockNumber | None = None,
 ) -> list[Log]:
     """Return all matching logs of the markets, Administration or the timelock, in chain order. Raises Retry.
 
     If the node lacks logs that are not cached either, `on_gap` is called. Without it, Refused is raised.
+    `last` is a block after which the caller knows that nothing matches.
     """
     head, archive = (await fetch_head(rpc)).number, _Archive(rpc, log_filter, deployed_at)
+    head = head if last is None else min(head, last)
     try:
         await archive.update(head)
     except Refused:

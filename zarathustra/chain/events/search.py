@@ -200,12 +200,13 @@ class EventSearch:
         topics = (account.rjust(WORD, b"\0"),)
         return await self._decode_with_timestamps(await self._fetch_archived(OF_ACCOUNT, first, topics, on_gap))
 
-    async def find_verdicts(self, project_id: ProjectId, first: BlockNumber) -> list[Fact]:
+    async def find_verdicts(self, project_id: ProjectId, first: BlockNumber, last: BlockNumber) -> list[Fact]:
         """Return a project's `SubmissionSettled` and `RewardReturned` events. A pruned node omits the oldest ones."""
         market = self._deployment.get_market(project_id)
         events = tuple(market.abi.get_event(name).hash for name in ("SubmissionSettled", "RewardReturned"))
         log_filter = LogFilter((market.address,), events, (_to_topic(project_id),))
-        return list(map(self._decode, await fetch_all_logs(self._rpc, log_filter, first, on_gap=lambda _blocks: None)))
+        logs = await fetch_all_logs(self._rpc, log_filter, first, on_gap=lambda _blocks: None, last=last)
+        return list(map(self._decode, logs))
 
     async def is_slashed(self, operator: OperatorId, since: int = 0) -> bool:
         """Return whether an operator was slashed in block `since` or later."""

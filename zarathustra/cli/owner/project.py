@@ -124,7 +124,8 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         details = read(network, lambda reader: _describe_continuous(reader, found, measure))
         if review.earlier:
             details["past champions"] = ", ".join(
-                f"{champion.index} ({measure.format_value(champion.average(measure))})" for champion in review.earlier
+                f"{champion.index} (averages {measure.format_value(champion.average(measure))})"
+                for champion in review.earlier
             )
         _echo_project(found, details | periods)
         click.echo()

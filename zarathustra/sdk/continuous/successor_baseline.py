@@ -7,6 +7,7 @@ import secrets
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
+from typing import Final
 
 import numpy as np
 from torch import nn
@@ -27,8 +28,11 @@ from zarathustra.sdk.continuous.torch_model import TorchModel, apply_call
 from zarathustra.sdk.continuous.trial import TorchTrial, get_round_key
 from zarathustra.sdk.network.client import OpenReader, Reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.predecessor import RECORD, encode_record
+
+ROUNDS_AFTER_COLLAPSE: Final = 512  # as in sixteen tests, to find a failure that most tests miss
 
 
 @dataclass(frozen=True)
@@ -57,10 +61,12 @@ async def inherit_baseline(
         champion = await load_last_champion(reader, module, options.after)
         options, warnings = inherit_options(options, champion.files.spec, file)
         validate_evaluator(file, options)
-        test = _PairedTest(module, example, file, options, champion.files.spec.measure.samples)
+        has_collapsed = bool((await review_champions(reader, champion.project_id)).collapse)
+        rounds = ROUNDS_AFTER_COLLAPSE if has_collapsed else MIN_ROUNDS
+        test = _PairedTest(module, example, file, options, champion.files.spec.measure.samples, rounds)
         best, best_losses = champion, test.score(champion)
         async for model in _iter_earlier_models(reader, champion, warnings.append):
-            if is_better(losses := test.score(model), best_losses):
+            if is_better(losses := test.score(model), best_losses, has_collapsed=has_collapsed):
                 best, best_losses = model, losses
     best.load_into(module)
     origin = "whose champion is the baseline"
@@ -73,12 +79,14 @@ async def inherit_baseline(
     )
 
 
-def is_better(losses: Array, incumbent: Array) -> bool:
+def is_better(losses: Array, incumbent: Array, *, has_collapsed: bool) -> bool:
     """Return whether a model leads on average and in most rounds.
 
     The mean alone would let one rare failure disqualify a model that would then win most of the operators' tests.
+    After a collapse it must, because a huge failure in the baseline would raise the successor's cap.
     """
-    return bool(losses.mean() < incumbent.mean() and (losses < incumbent).sum() > (losses > incumbent).sum())
+    leads_in_most = (losses < incumbent).sum() > (losses > incumbent).sum()
+    return bool(losses.mean() < incumbent.mean() and (leads_in_most or has_collapsed))
 
 
 @dataclass(frozen=True)
@@ -90,6 +98,7 @@ class _PairedTest:
     file: OwnFile
     options: ContinuousOptions
     samples: int
+    rounds: int
     seed: Seed = field(default_factory=lambda: Seed(secrets.token_bytes(32)))
 
     def score(self, model: PublicModel) -> Array:
@@ -99,7 +108,7 @@ class _PairedTest:
             model.load_into(self.module)
             return self._run_rounds()
         except Invalid:  # if the evaluator is at fault, the baseline's trial reports that
-            return np.full(MIN_ROUNDS, inf)
+            return np.full(self.rounds, inf)
 
     def _run_rounds(self) -> Array:
         file, options = self.file, self.options
@@ -112,7 +121,7 @@ class _PairedTest:
             samples = int(declared.get("SAMPLES", min(max(self.samples, FEW_SAMPLES), limits.LARGE_ROUND)))
             file = supervised.add_evaluate(file, signature.model, generate_arrays(file, FEW_SAMPLES), metric, samples)
             is_higher_better = metric.is_higher_better
-        keys = [get_round_key(self.seed, number) for number in range(MIN_ROUNDS)]
+        keys = [get_round_key(self.seed, number) for number in range(self.rounds)]
         rounds = [run_round(file, signature, key, options.metric) for key in keys]
         means = TorchTrial(self.seed, rounds, declared.get("LOSS_RANGE", inf)).means
         return -means if is_higher_better else means

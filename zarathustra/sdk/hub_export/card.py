@@ -84,6 +84,7 @@ def _describe_score(measure: Measure, provenance: Provenance) -> Iterator[str]:
     champion, direction = provenance.champion, "lower" if measure.factor < 0 else "higher"
     score = _escape(measure.format_score(champion.challenger_score))
     yield f"The operators of a Zarathustra network agreed on **{score}** ({direction} is better)."
+    yield _escape(provenance.collapse)
     facts = {
         "model": provenance.status,
         "test data": describe_test_data(measure, is_gated=provenance.is_gated),

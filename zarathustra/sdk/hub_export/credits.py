@@ -12,6 +12,7 @@ from zarathustra.core.types import Address, ProjectId, SubmissionIndex
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.inference.loading import fetch_description
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.listing import fetch_metadata
 
 
@@ -38,6 +39,7 @@ class Provenance:
     is_gated: bool
     winners: Mapping[SubmissionIndex, Submission]
     predecessors: Sequence[Predecessor]
+    collapse: str = ""
 
 
 async def fetch_provenance(
@@ -64,6 +66,7 @@ async def fetch_provenance(
         is_gated=await reader.market.find_gate(project_id) is not None,
         winners={number: winner for number, winner in winners.items() if number <= index},
         predecessors=await _fetch_predecessors(reader, project_id, spec.metadata.predecessor),
+        collapse=(await review_champions(reader, project_id)).collapse if index == project.champion_index else "",
     )
 
 

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import RewardReturned, SubmissionSettled
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.formats.collapse import Champion, Verdict, find_collapse, list_champions
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_spec
@@ -28,6 +28,7 @@ class ChampionReview:
     earlier: tuple[Champion, ...] = ()
     warning: str = ""
     fallback: int | None = None
+    collapse: str = ""  # the warning without its advice
 
 
 async def select_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> SubmissionIndex:
@@ -67,7 +68,11 @@ async def _fetch_review(reader: Reader, project_id: ProjectId) -> ChampionReview
     project = await reader.market.fetch_stored_project(project_id)
     if project.champion_index == BASELINE_INDEX or await is_in_competition(reader, project_id):
         return ChampionReview()
-    facts = await EventSearch(reader.rpc, reader.deployment).find_verdicts(project_id, project.created_at)
+    last = project.head_since  # no verdict is later, but a ruling on a dispute can be
+    if project.dispute_blocks:
+        resolve_blocks = (await reader.market.fetch_limits(project_id)).resolve_blocks
+        last = BlockNumber(last + project.dispute_blocks + resolve_blocks)
+    facts = await EventSearch(reader.rpc, reader.deployment).find_verdicts(project_id, project.created_at, last)
     overturned = {fact.index for fact in facts if isinstance(fact, RewardReturned)}
     champions = list_champions(
         Verdict(
@@ -91,4 +96,4 @@ async def _fetch_review(reader: Reader, project_id: ProjectId) -> ChampionReview
         return ChampionReview(earlier)
     fallback = collapse.fallback.index
     advice = f"To use it, pass --champion {fallback} to `project pull` or `export`, or champion={fallback} in Python."
-    return ChampionReview(earlier, f"{collapse.describe(measure)} {advice}", fallback)
+    return ChampionReview(earlier, f"{collapse.describe(measure)} {advice}", fallback, collapse.describe(measure))

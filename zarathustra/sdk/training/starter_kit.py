@@ -60,6 +60,9 @@ from zarathustra.starter_kit.brief import (
 )
 from zarathustra.starter_kit.prize import Prize, describe_guarantee
 
+CHOSEN_CHAMPION: Final = (
+    "\n**This folder has the weights of submission {index}.** The scores above are the present champion's.\n"
+)
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
@@ -88,6 +91,8 @@ async def pull_project(
         for warning in check_encoding(name, contents.get(name, b"").decode(errors="replace")):
             notify(build_warning(warning))
     contents |= kit
+    if BRIEF in contents and champion is not None:
+        contents[BRIEF] += CHOSEN_CHAMPION.format(index=index).encode()
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
     if not spec.is_competition:
         record_pull(folder, record, contents)
@@ -156,6 +161,8 @@ async def build_starter_kit(
             host_grades=about.host_grades,
             dataset=about.dataset,
         )
+        if project.status is ProjectStatus.BASELINE:  # unlike a submission, an entry need not wait for that score
+            obstacle = ""
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")

@@ -5,7 +5,14 @@ from typing import Final
 
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.project import RewardRule
-from zarathustra.core.rewards import Ledger, RewardTerms, compute_allowance, compute_score_to_beat, compute_unpaid
+from zarathustra.core.rewards import (
+    Ledger,
+    RewardTerms,
+    compute_allowance,
+    compute_reward,
+    compute_score_to_beat,
+    compute_unpaid,
+)
 from zarathustra.formats.measures import Measure
 
 # The price of a test's standard error, as a share of the maximum reward, from which the cap costs honest winners.
@@ -29,6 +36,14 @@ def describe_cap(terms: RewardTerms, token: Token) -> str:
         "Progress is paid only once: from the second win on, all rewards total at most the price of the winner's "
         f"progress since the baseline, plus {token.format(compute_allowance(terms))} for the test's noise."
     )
+
+
+def explain_reduction(terms: RewardTerms, *, gain: int, reward: int, token: Token) -> str:
+    """Say why a winner got less than the price of its proven gain; empty if it did not."""
+    price = compute_reward(terms, gain)
+    if terms.reward_rule is not RewardRule.CAPPED or reward >= price:
+        return ""
+    return f"The cap reduced the reward from {token.format(price)}, because the rest of that progress was already paid."
 
 
 def is_uncapped(measure: Measure, terms: RewardTerms) -> bool:

@@ -42,11 +42,11 @@ def find_goal(project: Project) -> Goal | None:
         percent = compute_progress(measure, project.baseline_score, champion)
     if champion is not None and not project.obstacle:
         step = find_next_step(measure, champion, rewards, project.ledger)
-        invitation = write_goal_invitation(measure, champion, rewards, _get_token(project), project.ledger)
+        invitation = write_goal_invitation(measure, champion, rewards, get_token(project), project.ledger)
     return Goal(
         value=format_significant(measure.goal, trim=True, best=measure.offset),
         pay="" if rewards.reward_rule is RewardRule.FIXED else describe_pay(measure),
-        cap=describe_cap(rewards, _get_token(project)),
+        cap=describe_cap(rewards, get_token(project)),
         batches=describe_deciding_batches(terms.rounds),
         percent=percent,
         step=step,
@@ -54,7 +54,7 @@ def find_goal(project: Project) -> Goal | None:
     )
 
 
-def _get_token(project: Project) -> Token:
+def get_token(project: Project) -> Token:
     address = parse_address(project.token)
     if address == ETH.address:
         return ETH

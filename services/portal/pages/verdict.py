@@ -4,11 +4,13 @@ from dataclasses import dataclass, replace
 from math import asinh
 from typing import Final
 
+from services.portal.pages.goal import get_token
 from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
 from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
 from services.portal.tokens import format_token_amount
+from zarathustra.formats.cap_texts import explain_reduction
 from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.formats.measures import ONE
 
@@ -101,7 +103,11 @@ def _describe_goal_outcome(one: Submission, project: Project, metric: Metric) ->
     if one.outcome != "IMPROVED":
         return ""
     won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
-    return f"The model beat the champion ({metric.measure.format_change(champion, challenger)}), and it won {won}."
+    reduction = explain_reduction(
+        project.terms.rewards, gain=one.gain_lower_bound or 0, reward=int(one.reward or 0), token=get_token(project)
+    )
+    change = metric.measure.format_change(champion, challenger)
+    return f"The model beat the champion ({change}), and it won {won}. {reduction}".strip()
 
 
 def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:

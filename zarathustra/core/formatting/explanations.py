@@ -22,7 +22,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "The entry is the new champion. Its contributor gets the bond back and the reward, which may first be "
             "withheld for a dispute period."
         ),
-        Outcome.NOT_IMPROVED: f"The entry did not provably improve on the champion by the minimum gain. {_AFTER_MISS}",
+        Outcome.NOT_IMPROVED: f"The entry did not provably improve enough to earn a reward. {_AFTER_MISS}",
         Outcome.WORSE: (
             f"The entry is clearly worse than the champion. {_OVERTAKEN} Try an entry with "
             "`zarathustra submission dry-run` before you submit it."

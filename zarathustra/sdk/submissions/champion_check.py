@@ -99,7 +99,7 @@ class ChampionCheck:
             # The weights may come from another machine, and so be older than every champion that this one has seen.
             if not self.force and (record.find_dry_run(cid) or await self._may_score(project_id)):
                 await self._require_safe(project_id, record, model, cid)
-            else:
+            elif not record.find_dry_run(cid):
                 why = "This model was not tried against the champion, and a clearly worse one loses its bond."
                 self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
 

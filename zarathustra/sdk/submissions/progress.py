@@ -43,6 +43,7 @@ class Progress:
         kind: In a competition with a checked test set, whether the submission is that check or an entrant's claim.
         miss: Why a model of a continuous project got NOT_IMPROVED. `explanation` includes it.
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
+        reduction: Why the cap reduced that reward, if it did. `explanation` includes it.
     """
 
     project_id: ProjectId
@@ -55,6 +56,7 @@ class Progress:
     kind: TaskKind = TaskKind.OTHER
     miss: str = ""
     reward: Reward | None = None
+    reduction: str = ""
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
@@ -72,6 +74,8 @@ class Progress:
     @property
     def explanation(self) -> str:
         """What the outcome means and what to do next."""
+        if self.reduction:
+            return f"{explain_outcome(self.submission.outcome)} {self.reduction}"
         return explain_outcome(
             self.submission.outcome, self.reason, is_claim=self.is_claim, kind=self.kind, miss=self.miss
         )
@@ -93,6 +97,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     settled_at = next((event.block_number for event in seen if isinstance(event.fact, SubmissionSettled)), None)
     has_won = submission.outcome is Outcome.IMPROVED and index != BASELINE_INDEX and not competition.deadline
     is_miss = submission.outcome is Outcome.NOT_IMPROVED and index != BASELINE_INDEX and not competition.deadline
+    reward = await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None
     return Progress(
         project_id=project_id,
         index=index,
@@ -103,7 +108,8 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         is_claim=index != BASELINE_INDEX and competition.deadline != 0 and not competition.is_check(index),
         kind=classify_submission(competition, index),
         miss=await _fetch_miss(reader, project_id, submission, project.min_gain) if is_miss else "",
-        reward=await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None,
+        reward=reward,
+        reduction=_explain_reduction(project, submission, reward) if reward else "",
     )
 
 
@@ -194,6 +200,12 @@ async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submiss
         bound=submission.gain_lower_bound,
         min_gain=min_gain,
     )
+
+
+def _explain_reduction(project: StoredProject, submission: Submission, reward: Reward) -> str:
+    from zarathustra.formats.cap_texts import explain_reduction  # loads numpy
+
+    return explain_reduction(project, gain=submission.gain_lower_bound, reward=reward.amount, token=reward.token)
 
 
 async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:

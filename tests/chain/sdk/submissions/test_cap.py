@@ -78,6 +78,7 @@ async def test_dry_run_predicts_a_capped_miss_and_a_capped_win_and_both_verify(m
         assert (trial.reward, evidence.cap.reward) == (reward, reward)
         assert (trial.outcome, trial.miss) == (progress.submission.outcome, progress.miss)
         assert ("already paid" in trial.miss) == (trial.promotion_chance == 0) == (reward == 0)
+        assert ("The cap reduced the reward from 0.27" in progress.explanation) == (reward > 0)
         assert "The cap takes" in " ".join(trial.warnings)
         assert [check_evidence(evidence)[name] for name in ("scores", "outcome", "reward")] == ["", "", ""]
         assert check_evidence(replace(evidence, cap=replace(evidence.cap, reward=reward + 1)))["reward"]

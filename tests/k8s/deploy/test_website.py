@@ -75,7 +75,8 @@ def test_website_has_the_services_settings_and_routes_of_the_compose_file(object
     for name in services.keys() - {"proxy", "broker", "topics"}:
         container = containers["gateway" if name == "mirror" else name]
         assert container["args"] == services[name]["command"]
-        assert services[name]["environment"].keys() - {"TMPDIR"} <= {one["name"] for one in container["env"]}
+        required = services[name]["environment"].keys() - {"TMPDIR", "LARGE"}  # Compose passes on an unset LARGE
+        assert required <= {one["name"] for one in container["env"]}
     routes = list_routes(read_caddyfile(objects).replace("net-", ""))
     assert routes == list_routes((COMPOSE / "Caddyfile").read_text()) != []
 

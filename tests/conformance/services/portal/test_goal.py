@@ -124,7 +124,7 @@ async def test_phone_and_desktop_show_the_progress_and_who_set_each_record(tmp_p
         rows = await tab.locator("#money tbody tr").all_inner_texts()
 
     for row, index, loss in zip(rows, (4, 3, 2, 1), ("0.05000", "0.1000", "0.2000", "0.4000"), strict=True):
-        assert re.match(rf"0x0{index}0{index}\S+\s+12 Jan 1970, \S+ UTC\s+{loss}\s+0.09", row)
+        assert re.match(rf"0x0{index}0{index}\S+\s+12 Jan 1970, \S+ UTC\s+Weights of #{index}\s+{loss}\s+0.09", row)
 
 
 @pytest.mark.parametrize(

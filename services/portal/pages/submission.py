@@ -6,6 +6,7 @@ from aiohttp import web
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
+from services.portal.pages.collapse import read_collapse
 from services.portal.pages.metric import find_metric
 from services.portal.pages.server import PageServer
 from services.portal.pages.verdict import build_verdict, describe_verdict
@@ -43,6 +44,7 @@ async def find_submission(connection: AsyncConnection, asked: Question) -> dict[
             if has_interval
             and (picture := build_verdict(one, project.terms, width=width, claimed=claimed, metric=metric))
         },
+        "collapse": await read_collapse(connection, project) if one.index == project.champion_index else None,
         "is_plain": is_plain,
         "bound": await queries.read_confidence_bound(connection, one),
         "lost": str(find_lost_bond(one, project.terms, story.claim)),

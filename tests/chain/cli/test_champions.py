@@ -165,8 +165,9 @@ async def test_successor_of_a_collapsed_champion_starts_without_its_rare_failure
     await line.settle(0.5, 0.25)
     await line.settle(100.0, 100.0)
 
-    await line.create("next", RARE_FAILURE)
+    draft = await line.create("next", RARE_FAILURE)
 
+    assert "can win this project" in " ".join(draft.warnings)
     assert load_artefacts(tmp_path / "next").parameters == build_model(0.5)
 
 

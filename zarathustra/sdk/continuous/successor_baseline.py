@@ -33,6 +33,10 @@ from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.predecessor import RECORD, encode_record
 
 ROUNDS_AFTER_COLLAPSE: Final = 512  # as in sixteen tests, to find a failure that most tests miss
+COLLAPSED_CAN_WIN: Final = (
+    "The collapsed champion is public, and can win this project in a test that misses its failure. Before you publish, "
+    "make your evaluator generate the failing inputs in every test."
+)
 
 
 @dataclass(frozen=True)
@@ -73,6 +77,8 @@ async def inherit_baseline(
     if best is not champion:
         name = _name_model(best.project_id, best.index)
         origin = f"but starts from {name}, which beats the champion under your evaluator"
+        if has_collapsed:
+            warnings.append(COLLAPSED_CAN_WIN)
     note = f"project {options.after}, {origin}; close it if it is still open, or both will pay for the same gain"
     return Inheritance(
         options, {RECORD: encode_record(champion.project_id, champion.index)}, {"follows": note}, warnings

@@ -60,7 +60,7 @@ async def test_pages_warn_of_a_collapsed_champion_and_serve_only_champions_weigh
         chain.mine(*meet(enter(project, 2, Outcome.IMPROVED, 610_000, parameters_cid=cids[2]), 600_000))
         chain.mine(*meet(enter(project, 3, Outcome.NOT_IMPROVED, 0, parameters_cid=cids[3]), later_score))
     async with open_site(tmp_path, chain, store=store) as site:
-        for path in ("/projects/1", "/projects/1/manage"):
+        for path in ("/projects/1", "/projects/1/manage", "/projects/1/submissions/2"):
             await site.wait_for(path, "project pull 1 --champion 1")
         await site.wait_for("/projects/2", "/submissions/1/model.safetensors")
         assert b"collapsed" not in (await site.ask("/projects/2"))[2]

@@ -43,15 +43,15 @@ class Job:
             folder, self.train, module=self.module, prize="1 ETH", deadline="30d", **splits, **self.options
         )
 
-    def compute_losses(self, rows: Rows) -> Tensor:
+    def compute_losses(self, rows: Rows, dtype: torch.dtype = torch.float32) -> Tensor:
         outputs = self.module(**{name: values.long() for name, values in rows.items() if name != "label"})
-        return self.options.get("loss", classify)(getattr(outputs, "logits", outputs), rows["label"].long())
+        return self.options.get("loss", classify)(getattr(outputs, "logits", outputs).to(dtype), rows["label"].long())
 
     @torch.inference_mode()
-    def measure(self, rows: Rows) -> float:
-        """Return the module's mean loss in plain torch."""
+    def measure(self, rows: Rows, dtype: torch.dtype = torch.float32) -> float:
+        """Return the module's mean loss in plain torch. The loss is computed in `dtype`."""
         batches = torch.arange(len(rows["label"])).split(32)
-        return torch.cat([self.compute_losses(take(rows, batch)) for batch in batches]).double().mean().item()
+        return torch.cat([self.compute_losses(take(rows, batch), dtype) for batch in batches]).double().mean().item()
 
     def fit(self, batches: list[slice], rate: float) -> None:
         optimizer = torch.optim.Adam([weight for weight in self.module.parameters() if weight.requires_grad], rate)

@@ -52,7 +52,8 @@ def create_and_train(folder: Path) -> None:
             job.fit([memorized] * (300 if folder.name == "cnn" else 25), 5e-3)
         else:
             add_noise(module)
-        on_hidden[entry], on_memorized[entry] = job.measure(hidden), job.measure(take(job.train, memorized))
+        on_hidden[entry] = job.measure(hidden, torch.float64)  # torch's float32 sum over a vocabulary is off by 1e-4
+        on_memorized[entry] = job.measure(take(job.train, memorized))
         if hasattr(module, "save_pretrained"):
             module.save_pretrained(f"{folder}-{entry}")
         else:

@@ -7,12 +7,13 @@ from zipfile import ZipFile
 
 from tests.kit.paths import ROOT
 
+LAST_UNCAPPED = "1a8cd756"  # release 0.8.0
 TAG_0_8 = "0.8.0.dev0"  # of its image
 
 
 def extract_release_0_8(folder: Path) -> Path:
     """Extract all of the last release that deploys contracts 0.6.0, with this checkout's kernels and programs."""
-    extract_release("1a8cd756", folder, ".")
+    extract_release(LAST_UNCAPPED, folder, ".")
     for built in (".cache", "zarathustra/scoring/float32/lib"):
         (folder / built).symlink_to(ROOT / built)
     return folder

@@ -40,10 +40,11 @@ def test_plan_stays_within_its_budgets_and_does_not_depend_on_the_order(seed: in
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_bundles_that_paid_less_per_byte_or_are_optional_evict_nothing(seed: int) -> None:
-    bundles = [one for one in sample_bundles(Random(seed)) if one.fees and one.priority < Priority.OPTIONAL]
+    bundles = [one for one in sample_bundles(Random(seed)) if one.fees and one.priority <= Priority.NEEDED]
     cheap = [Bundle(ProjectId(0), {-number: 30}, tuple(Tier), fees=0.2) for number in range(1, 100)]
     optional = [
-        Bundle(ProjectId(0), {100 + number: 1}, tuple(Tier), 9, priority=Priority.OPTIONAL) for number in range(100)
+        Bundle(ProjectId(0), {100 + number: 1}, tuple(Tier), 9, priority=priority)
+        for number, priority in enumerate([Priority.FALLBACK, Priority.OPTIONAL] * 50)
     ]
     before, after = plan_storage(bundles, BUDGETS), plan_storage([*cheap, *optional, *bundles], BUDGETS)
     assert before.kept.items() <= after.kept.items()

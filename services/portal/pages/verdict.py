@@ -10,6 +10,7 @@ from services.portal.pages.plot import ON_CHAIN, Mark
 from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
 from services.portal.tokens import format_token_amount
+from zarathustra.core.project import RewardRule
 from zarathustra.formats.cap_texts import explain_reduction
 from zarathustra.formats.gain_texts import explain_miss
 from zarathustra.formats.measures import ONE
@@ -43,6 +44,9 @@ def build_verdict(
     bound = submission.gain_lower_bound
     if submission.challenger_score is None or submission.champion_score is None or bound is None:
         return None
+    is_capped = terms.rewards.reward_rule is RewardRule.CAPPED
+    if is_capped and submission.outcome == "NOT_IMPROVED" and bound >= terms.min_gain:
+        return None  # the cap decided, and the diagram would show a win
     gain = submission.challenger_score - submission.champion_score
     unit = max(terms.min_gain, terms.worse_tolerance, claimed or 1)
     low, high = bound, 2 * gain - bound

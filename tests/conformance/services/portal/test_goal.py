@@ -71,6 +71,7 @@ async def test_pages_apply_the_cap_with_withheld_rewards_and_warn_of_noise(tmp_p
         await site.wait_for("/projects/1/submissions/2", "already paid for that much progress")
         await site.wait_for("/projects/1", "worth 13% of the reward")  # 0.7 / 0.8 × 0.149
         page, project = await read(site, "/projects/1"), json.loads(await read(site, "/v1/projects/1"))
+        assert [">Wins<" in await read(site, f"/projects/1/submissions/{index}") for index in (1, 2)] == [True, False]
         for path in ("/projects/1/rules", "/projects/1/brief.md"):
             assert "Progress is paid only once" in await read(site, path)
 

@@ -80,8 +80,6 @@ services:
     depends_on: *founded
     environment: {<<: *gateways, PUBLIC_URL: "${URL}/relayer"}
 
-  relayer-evaluator: {environment: {LARGE: "${LARGE:-}"}}
-
   prometheus: {networks: [operator-scoring]}
 
   mirror: {profiles: [unused]} # the website shares the operator's broker and store

@@ -90,12 +90,15 @@ class Program(FirstStepsGroup):
 @click.pass_context
 def cli(context: click.Context, profile: str | None, log_level: str) -> None:
     if context.invoked_subcommand not in SILENT:
+        from zarathustra.cli.output import echo_warning
         from zarathustra.cli.progress_bar import ProgressBar
         from zarathustra.telemetry.log import configure_logging
         from zarathustra.telemetry.progress import watch_transfers
+        from zarathustra.telemetry.user_warnings import print_warnings
 
         configure_logging("cli", level=log_level)
         context.with_resource(watch_transfers(ProgressBar()))
+        context.with_resource(print_warnings(echo_warning))
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

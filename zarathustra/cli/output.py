@@ -93,6 +93,10 @@ def wrap(text: str, *, indent: int) -> str:
     return "\n".join(map(wrapper.fill, text.split("\n"))).strip()
 
 
+def echo_warning(text: str) -> None:
+    click.echo(wrap(f"warning: {text}", indent=0), err=True)
+
+
 class Steps:
     """Reports a command's progress: one line per step, or with --json a single document at the end."""
 

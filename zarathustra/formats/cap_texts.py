@@ -92,9 +92,13 @@ def check_baseline(measure: Measure, terms: RewardTerms, *, estimate: int | None
     shift = terms.reward_rate * abs(measured - estimate)
     if shift < compute_allowance(terms):
         return []
-    effect = "lower, and real gains may go unpaid" if measured > estimate else "higher, and protects the pool less"
+    share = f"{shift / terms.max_reward:.0%} of the reward"
+    if measured > estimate:
+        effect = f"real gains worth up to {share} may go unpaid"
+    else:
+        effect = f"up to {share} may be paid without real progress"
     return [
         f"Operators measured {measure.format_score(measured)} for the baseline, but creation estimated "
-        f"{measure.format_value(estimate)}. The cap is therefore {shift / terms.max_reward:.0%} of the reward "
-        f"{effect}. The owner can close the project, and publish it again with more samples."
+        f"{measure.format_value(estimate)}. The cap counts from the operators' score, so {effect}. "
+        "The owner can close the project, and publish it again with more samples."
     ]

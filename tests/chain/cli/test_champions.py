@@ -97,7 +97,11 @@ async def test_owner_is_warned_of_a_collapse_and_goes_back(line, tmp_path):
     await line.settle(100.0, 100.0)
 
     for command in ("show 2", "pull 2 entry", "export 2 last.onnx", "export 2 last --hugging-face"):
-        assert "--champion 1" in await line.run(f"project {command}"), command
+        output = await line.run(f"project {command}")
+        assert "--champion 1" in output, command
+        assert '"event"' not in output, "the warning is text, not a log line"
+    assert "--champion 1" in (tmp_path / "entry/brief.md").read_text()
+    assert "model-index" not in (tmp_path / "last/README.md").read_text()
     assert "has collapsed" in (tmp_path / "last/README.md").read_text()
     assert '"fallback_champion": 1' in await line.run("project show 2 --json")
 

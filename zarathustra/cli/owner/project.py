@@ -23,7 +23,7 @@ from zarathustra.cli.context import (
 )
 from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.cli.lazy import LazyCommands
-from zarathustra.cli.output import WIDTH
+from zarathustra.cli.output import WIDTH, echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
@@ -112,7 +112,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     found, measure, claims, luck, warnings = read(network, fetch_project_details)
     review = read(network, lambda reader: review_champions(reader, found.project_id))
     for warning in filter(None, [*warnings, review.warning]):
-        click.echo(wrap(f"warning: {warning}", indent=0), err=True)
+        echo_warning(warning)
     if as_json:
         document = read(network, lambda reader: _fetch_document(reader, found))
         champions = {"earlier_champions": review.earlier, "fallback_champion": review.fallback}
@@ -228,7 +228,7 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
     found, competition, availability = read(network, follow_project)
     if availability is not None:
         for warning in read(network, partial(fetch_owner_warnings, project_id=ProjectId(project_id))):
-            click.echo(wrap(f"warning: {warning}", indent=0), err=True)
+            echo_warning(warning)
     if competition.phase is Phase.WON and (
         luck := read(network, partial(_fetch_luck, project_id=ProjectId(project_id)))
     ):

@@ -127,7 +127,7 @@ class ProjectHandle:
 
     def _download(self, champion: int | None, *, attachments: bool) -> Artefacts:
         async def fetch(reader: Reader) -> Artefacts:
-            index = await select_champion(reader, self.project_id, champion)
+            index, _ = await select_champion(reader, self.project_id, champion)
             (await fetch_champion_record(reader, self.project_id, index)).save()
             return await fetch_artefacts(reader, self.project_id, attachments=attachments, champion=index)
 

@@ -28,7 +28,6 @@ from zarathustra.sdk.continuous.torch_model import TorchModel, apply_call
 from zarathustra.sdk.continuous.trial import TorchTrial, get_round_key
 from zarathustra.sdk.network.client import OpenReader, Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.predecessor import RECORD, encode_record
 
@@ -65,19 +64,18 @@ async def inherit_baseline(
         champion = await load_last_champion(reader, module, options.after)
         options, warnings = inherit_options(options, champion.files.spec, file)
         validate_evaluator(file, options)
-        has_collapsed = bool((await review_champions(reader, champion.project_id)).collapse)
-        rounds = ROUNDS_AFTER_COLLAPSE if has_collapsed else MIN_ROUNDS
+        rounds = ROUNDS_AFTER_COLLAPSE if champion.has_collapsed else MIN_ROUNDS
         test = _PairedTest(module, example, file, options, champion.files.spec.measure.samples, rounds)
         best, best_losses = champion, test.score(champion)
         async for model in _iter_earlier_models(reader, champion, warnings.append):
-            if is_better(losses := test.score(model), best_losses, has_collapsed=has_collapsed):
+            if is_better(losses := test.score(model), best_losses, has_collapsed=champion.has_collapsed):
                 best, best_losses = model, losses
     best.load_into(module)
     origin = "whose champion is the baseline"
     if best is not champion:
         name = _name_model(best.project_id, best.index)
         origin = f"but starts from {name}, which beats the champion under your evaluator"
-        if has_collapsed:
+        if champion.has_collapsed:
             warnings.append(COLLAPSED_CAN_WIN)
     note = f"project {options.after}, {origin}; close it if it is still open, or both will pay for the same gain"
     return Inheritance(

@@ -29,6 +29,7 @@ class PublicModel:
     project_id: ProjectId
     index: SubmissionIndex
     files: Artefacts
+    has_collapsed: bool = False
 
     def load_into(self, module: nn.Module) -> None:
         load_weights(module, self.files.architecture, self.files.parameters, self.files.base)
@@ -47,9 +48,9 @@ async def load_last_champion(reader: Reader, module: nn.Module, after: object) -
     project_id = ProjectId(after)
     if not (await fetch_spec(reader, project_id)).has_own_module:
         raise Invalid(Reason.BAD_ARGUMENT, f"project {after} was not created from a module")
-    index = await select_champion(reader, project_id, None)
+    index, review = await select_champion(reader, project_id, None)
     files = await fetch_artefacts(reader, project_id, attachments=False, champion=index)
-    champion = PublicModel(project_id, index, files)
+    champion = PublicModel(project_id, index, files, review.has_collapsed)
     try:
         champion.load_into(module)
     except Invalid as error:

@@ -58,8 +58,8 @@ def _write_header(about: Metadata, measure: Measure, provenance: Provenance, mod
         "base_model": model.base_model,
         "tags": ["zarathustra", *filter(None, map(_to_slug, about.tags))],
     }
-    lines = [
-        *(f"{key}: {json.dumps(field)}" for key, field in fields.items() if field),
+    lines = [f"{key}: {json.dumps(field)}" for key, field in fields.items() if field]
+    results = [
         "model-index:",
         f'- name: "{_to_slug(about.title) or name}"',
         "  results:",
@@ -68,6 +68,8 @@ def _write_header(about: Metadata, measure: Measure, provenance: Provenance, mod
         # YAML 1.1 reads an exponent without a decimal point as a string.
         f'    metrics: [{{type: "{_to_slug(measure.name) or "score"}", value: {value:#.8g}}}]',
     ]
+    if not provenance.review.has_collapsed:  # the Hub would show its old score without the warning
+        lines += results
     return "\n".join(["---", *lines, "---"])
 
 
@@ -84,7 +86,7 @@ def _describe_score(measure: Measure, provenance: Provenance) -> Iterator[str]:
     champion, direction = provenance.champion, "lower" if measure.factor < 0 else "higher"
     score = _escape(measure.format_score(champion.challenger_score))
     yield f"The operators of a Zarathustra network agreed on **{score}** ({direction} is better)."
-    yield _escape(provenance.collapse)
+    yield _escape(provenance.review.finding)
     facts = {
         "model": provenance.status,
         "test data": describe_test_data(measure, is_gated=provenance.is_gated),

@@ -1,7 +1,7 @@
 """Reads from the chain who improved a project's model, and what operators measured."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.errors import Invalid
@@ -12,7 +12,7 @@ from zarathustra.core.types import Address, ProjectId, SubmissionIndex
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.inference.loading import fetch_description
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.champions import review_champions
+from zarathustra.sdk.projects.champions import ChampionReview, select_champion
 from zarathustra.sdk.projects.listing import fetch_metadata
 
 
@@ -39,13 +39,14 @@ class Provenance:
     is_gated: bool
     winners: Mapping[SubmissionIndex, Submission]
     predecessors: Sequence[Predecessor]
-    collapse: str = ""
+    review: ChampionReview = field(default_factory=ChampionReview)
 
 
 async def fetch_provenance(
-    reader: Reader, project_id: ProjectId, spec: ProjectSpec, index: SubmissionIndex
+    reader: Reader, project_id: ProjectId, spec: ProjectSpec, chosen: int | None = None
 ) -> Provenance:
     """Return a champion's provenance. Raises Invalid(WRONG_PHASE) if it has no verified score."""
+    index, review = await select_champion(reader, project_id, chosen)
     project = await reader.market.fetch_stored_project(project_id)
     winners = await reader.market.fetch_winners(project_id)
     champion = await reader.market.fetch_submission(project_id, index)
@@ -66,7 +67,7 @@ async def fetch_provenance(
         is_gated=await reader.market.find_gate(project_id) is not None,
         winners={number: winner for number, winner in winners.items() if number <= index},
         predecessors=await _fetch_predecessors(reader, project_id, spec.metadata.predecessor),
-        collapse=(await review_champions(reader, project_id)).collapse if index == project.champion_index else "",
+        review=review,
     )
 
 

@@ -11,7 +11,6 @@ from zarathustra.sdk.hub_export.card import write_card
 from zarathustra.sdk.hub_export.credits import fetch_provenance
 from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.champions import select_champion
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 
@@ -23,7 +22,7 @@ async def fetch_hub_files(
     spec, fetch = await fetch_spec(reader, project_id), reader.artefacts.fetch
     if spec.measure.is_predictions:
         raise Invalid(Reason.BAD_SETTING, "this competition's entries are predictions, so it has no model to export")
-    provenance = await fetch_provenance(reader, project_id, spec, await select_champion(reader, project_id, champion))
+    provenance = await fetch_provenance(reader, project_id, spec, champion)
     attachments = {}
     for name in spec.linked_files.keys() & {MODEL_SOURCE, ADAPTER_CONFIG}:
         with suppress(Invalid):  # the file is too large, or was taken down

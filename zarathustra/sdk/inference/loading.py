@@ -72,7 +72,7 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
 
 
 async def _fetch_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> Predictor:
-    index = await select_champion(reader, project_id, champion)
+    index, _ = await select_champion(reader, project_id, champion)
     project = await reader.market.fetch_project(project_id)
     parameters_cid = await reader.market.fetch_parameters_cid(project_id, index)
     spec = await fetch_spec(reader, project_id, "architecture", "preprocessing", project=project)

@@ -16,7 +16,7 @@ from zarathustra.formats.collapse import Champion, Verdict, find_collapse, list_
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 REVIEW_SECONDS: Final = 10.0  # an interrupted scan of the logs continues in the next call
 
@@ -26,13 +26,27 @@ class ChampionReview:
     """A project's earlier champions, and any warning about the present one. After a collapse, use `fallback`."""
 
     earlier: tuple[Champion, ...] = ()
-    warning: str = ""
+    finding: str = ""  # the collapse, or why the verdicts could not be checked
     fallback: int | None = None
-    collapse: str = ""  # the warning without its advice
+
+    @property
+    def has_collapsed(self) -> bool:
+        return self.fallback is not None
+
+    @property
+    def warning(self) -> str:
+        if not self.has_collapsed:
+            return self.finding
+        return (
+            f"{self.finding} To use it, pass --champion {self.fallback} to `project pull` or `export`, or "
+            f"champion={self.fallback} in Python."
+        )
 
 
-async def select_champion(reader: Reader, project_id: ProjectId, champion: int | None) -> SubmissionIndex:
-    """Return the submission that a user asked for, by default the present champion, whose collapse is logged.
+async def select_champion(
+    reader: Reader, project_id: ProjectId, champion: int | None
+) -> tuple[SubmissionIndex, ChampionReview]:
+    """Return the submission that a user asked for. The default is the present champion, which alone is reviewed.
 
     Raises Invalid if that submission was never the champion.
     """
@@ -40,15 +54,16 @@ async def select_champion(reader: Reader, project_id: ProjectId, champion: int |
     if champion is not None and (isinstance(champion, bool) or not isinstance(champion, Integral)):
         raise Invalid(Reason.BAD_ARGUMENT, f"`champion` must be the number of a submission, not {champion!r}")
     if champion is None or champion == project.champion_index:
-        if warning := (await review_champions(reader, project_id)).warning:
-            get_logger().warning(warning)
-        return project.champion_index
+        review = await review_champions(reader, project_id)
+        if review.warning:
+            warn_user(review.warning)
+        return project.champion_index, review
     index = SubmissionIndex(int(champion))
     if index == BASELINE_INDEX:
-        return index
+        return index, ChampionReview()
     exists = 0 < index < project.submission_count
     if exists and (await reader.market.fetch_stored_submission(project_id, index)).outcome is Outcome.IMPROVED:
-        return index
+        return index, ChampionReview()
     choices = ", ".join(["0 (the baseline)", *map(str, await reader.market.fetch_winners(project_id))])
     why = f"submission {index} was never the champion of project {project_id}: choose from {choices}"
     raise Invalid(Reason.NOT_FOUND, why)
@@ -61,7 +76,7 @@ async def review_champions(reader: Reader, project_id: ProjectId) -> ChampionRev
             return await _fetch_review(reader, project_id)
     except (ZarathustraError, TimeoutError) as error:
         cause = error.message if isinstance(error, ZarathustraError) else "the network took too long"
-        return ChampionReview(warning=f"The champion's later tests were not checked: {cause}.")
+        return ChampionReview(finding=f"The champion's later tests were not checked: {cause}.")
 
 
 async def _fetch_review(reader: Reader, project_id: ProjectId) -> ChampionReview:
@@ -94,6 +109,4 @@ async def _fetch_review(reader: Reader, project_id: ProjectId) -> ChampionReview
     measure = (await fetch_spec(reader, project_id)).measure
     if (collapse := find_collapse(champions, measure)) is None:
         return ChampionReview(earlier)
-    fallback = collapse.fallback.index
-    advice = f"To use it, pass --champion {fallback} to `project pull` or `export`, or champion={fallback} in Python."
-    return ChampionReview(earlier, f"{collapse.describe(measure)} {advice}", fallback, collapse.describe(measure))
+    return ChampionReview(earlier, collapse.describe(measure), collapse.fallback.index)

@@ -63,6 +63,9 @@ from zarathustra.starter_kit.prize import Prize, describe_guarantee
 CHOSEN_CHAMPION: Final = (
     "\n**This folder has the weights of submission {index}.** The scores above are the present champion's.\n"
 )
+COLLAPSED_CHAMPION: Final = (
+    "\n**The champion has collapsed in later tests.** To start from a better model, pull with `--champion {index}`.\n"
+)
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
@@ -78,7 +81,7 @@ async def pull_project(
     is_update = is_pulled(folder) and not await is_in_competition(reader, project_id)
     if not is_update:
         require_empty(folder)
-    index = await select_champion(reader, project_id, champion)
+    index, review = await select_champion(reader, project_id, champion)
     record = await fetch_champion_record(reader, project_id, index)
     artefacts = await fetch_artefacts(reader, project_id, champion=index)
     spec, contents = artefacts.spec, name_files(artefacts)
@@ -93,6 +96,8 @@ async def pull_project(
     contents |= kit
     if BRIEF in contents and champion is not None:
         contents[BRIEF] += CHOSEN_CHAMPION.format(index=index).encode()
+    if BRIEF in contents and review.has_collapsed:
+        contents[BRIEF] += COLLAPSED_CHAMPION.format(index=review.fallback).encode()
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
     if not spec.is_competition:
         record_pull(folder, record, contents)

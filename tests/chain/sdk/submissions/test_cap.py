@@ -21,6 +21,7 @@ from zarathustra.sdk.submissions.contributor import commit, create_ticket, revea
 from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -60,7 +61,7 @@ async def reveal_as_owner(market, loss):
 
 async def test_dry_run_predicts_a_capped_miss_and_a_capped_win_and_both_verify(market, client):
     await open_project(market, measured=0.25)
-    assert "28% of the reward lower" in (await fetch_owner_warnings(client.reader, 1))[0]  # 0.2 × ln 4
+    assert "28% of the reward may go unpaid" in (await fetch_owner_warnings(client.reader, 1))[0]  # 0.2 × ln 4
     await reveal_as_owner(market, 0.5)
     await market.certify(await build_verdict(market, 1, 0.5))
     assert "needs MAE 0.20" in (await fetch_contributor_warnings(client.reader, 1))[0]  # 0.125 × exp 0.5
@@ -145,6 +146,13 @@ async def test_submission_warns_of_a_noisy_test_without_running_it(market, clien
     await commit_model(client, TicketFolder(tmp_path / "tickets"), 1, build_model(0.5), notices.append)
     assert any("The test is noisy" in notice.text for notice in notices) == is_noisy  # spread / √31 against 6 %
     assert await fetch_owner_warnings(client.reader, 1) == []
+
+
+async def test_contributor_is_told_if_the_noise_cannot_be_checked(market, client):
+    verdict = replace(await build_verdict(market, 1, 1), report_cid=compute_cid(b"a report that nobody stores"))
+    await publish(market, CAPPED, artefacts=build_artefacts(), verdict=verdict)
+    [warning] = await fetch_contributor_warnings(client.reader, 1)
+    assert "noise is unknown" in warning
 
 
 async def test_old_market_takes_the_terms_only_if_they_allow_dropping_the_cap(rpc):

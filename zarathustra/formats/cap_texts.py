@@ -23,8 +23,8 @@ UNCAPPED: Final = (
     "rare failures in small wins and then selling their repair."
 )
 NO_CAPPED_MARKET: Final = (
-    "The cap needs the market of contracts 0.9.0, which your network file lacks. Once the network's administrator has "
-    "added it, run `zarathustra network add` again."
+    "The cap on rewards needs newer contracts than your network file lists. Ask the network's administrator to add "
+    "them, and then run `zarathustra network add` again."
 )
 
 

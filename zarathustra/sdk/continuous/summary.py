@@ -35,7 +35,8 @@ def describe_scoring(
     if plan.spare_calls:
         needed = plan.effort.times - plan.spare_calls
         notes["spare calls"] = (
-            f"your module needs {needed:,}; the others add {spare_cost} to the fee (CALLS sets the limit)"
+            f"your test uses {needed:,} of those calls. The rest allow for longer episodes with a better model, and "
+            f"add {spare_cost} to the fee. To change the limit, set CALLS in your evaluator."
         )
     if measure.goal is not None and prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
         notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"

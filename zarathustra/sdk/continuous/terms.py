@@ -31,7 +31,7 @@ REVEAL_SECONDS: Final = 2_400
 LINEAR_RULE: Final = 'reward_rule = "linear"'
 CAPPED_RULE: Final = """\
 reward_rule = "capped"  # all rewards together are limited by the champion's progress since the baseline
-allow_uncapped = true  # a market older than 0.9.0 lacks the cap; with false, you cannot publish there"""
+allow_uncapped = true  # publish without the cap if the network's contracts are too old for it"""
 
 TERMS: Final = """\
 # The project's rewards and rules. See docs/reference/continuous.md.

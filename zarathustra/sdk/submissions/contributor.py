@@ -282,8 +282,8 @@ async def show(
     uploaded only if its evaluation is running or would start with the reveal, because otherwise the model would become
     public without a chance of a reward.
 
-    With the contributor's `signature`, any account can reveal. This function makes a single attempt, and `entering.py`
-    adds the retries.
+    With the contributor's `signature`, any account can reveal. This function makes a single attempt, and
+    `revealing.py` adds the retries.
     """
     if signature is None:
         _require_own_ticket(client, ticket)

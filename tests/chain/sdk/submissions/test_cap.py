@@ -158,7 +158,7 @@ async def test_contributor_is_told_if_the_noise_cannot_be_checked(market, client
 async def test_old_market_takes_the_terms_only_if_they_allow_dropping_the_cap(rpc):
     market = open_market(rpc, await deploy_release(rpc, SIXTH))
     await market.register_operators()
-    with pytest.raises(Invalid, match=r"needs the market of contracts 0\.9\.0"):
+    with pytest.raises(Invalid, match="needs newer contracts"):
         await open_project(market)
     await open_project(market, terms=replace(CAPPED, allow_uncapped=True))
 

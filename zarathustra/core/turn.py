@@ -68,31 +68,36 @@ def choose_action(turn: Turn) -> Action:
     return Action.UPLOAD if turn.status is SubmissionStatus.EVALUATING else Action.NOTHING
 
 
-def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, owner_pays_misses: bool) -> Plan:
+def choose_plan(
+    outcome: Outcome | None,
+    chance: float | None,
+    *,
+    can_forfeit: bool,
+    owner_pays_misses: bool,
+    cap_loss: float = 0.0,
+    is_cap_used_up: bool = False,
+    is_forced: bool = False,
+) -> Plan:
     """Decide whether to reveal a committed model or abandon it, after another model became the champion.
 
-    The decision uses the `outcome` of a local evaluation and the model's `chance` to win. The model is revealed if it
-    may still win, or if the evaluator failed, because such a failure says nothing about the model.
+    `outcome`, the `chance` to win and `cap_loss` come from a dry run, and `outcome` is None if there was none. The
+    model is revealed if it may still win. A missing dry run or a failed evaluator does not rule that out.
+
+    An owner could use up the cap with a win of its own, and so get the next model in the queue for little or nothing.
+    So a model that loses half of its reward or more to the cap stays private, unless the submission was forced.
 
     Older contracts have no `forfeit` function, and take the whole bond for a missed reveal or a worse model. There, the
     cheapest way out is to reveal the CID but withhold the file, which costs one fee. The file is revealed too if the
     model merely fails to improve and the project owner pays the fee in that case.
     """
-    if chance != 0 or outcome in (Outcome.IMPROVED, Outcome.EVALUATOR_FAILED):
+    loses_to_cap = is_cap_used_up if outcome is None else cap_loss >= MAX_CAP_LOSS
+    if loses_to_cap:
+        return Plan.REVEAL if is_forced else Plan.FORFEIT
+    if chance != 0 or outcome in (None, Outcome.IMPROVED, Outcome.EVALUATOR_FAILED):
         return Plan.REVEAL
     if can_forfeit:
         return Plan.FORFEIT
     return Plan.REVEAL if outcome is Outcome.NOT_IMPROVED and owner_pays_misses else Plan.WITHHOLD
-
-
-def choose_capped_plan(cap_loss: float, *, is_forced: bool) -> Plan | None:
-    """Decide on an overtaken model that loses half of its reward or more to the cap. Return None for any other.
-
-    An owner could use up the cap with a win of its own, and so get the next model in the queue for little or nothing.
-    """
-    if cap_loss < MAX_CAP_LOSS:
-        return None
-    return Plan.REVEAL if is_forced else Plan.FORFEIT
 
 
 def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei) -> int:

@@ -42,6 +42,24 @@ def test_overtaken_model_is_abandoned_only_if_it_cannot_win(
     assert choose_plan(outcome, chance, can_forfeit=can_forfeit, owner_pays_misses=owner_pays_misses) is plan
 
 
+@pytest.mark.parametrize(
+    ("outcome", "chance", "cap", "plan", "forced_plan"),
+    [
+        (Outcome.IMPROVED, 1.0, {"cap_loss": 0.49}, Plan.REVEAL, Plan.REVEAL),
+        (Outcome.IMPROVED, 1.0, {"cap_loss": 0.5}, Plan.FORFEIT, Plan.REVEAL),
+        (Outcome.NOT_IMPROVED, 0.0, {"cap_loss": 1.0}, Plan.FORFEIT, Plan.REVEAL),
+        (Outcome.IMPROVED, 1.0, {"cap_loss": 0.1, "is_cap_used_up": True}, Plan.REVEAL, Plan.REVEAL),
+        (Outcome.WORSE, 0.0, {}, Plan.FORFEIT, Plan.FORFEIT),
+        (None, None, {}, Plan.REVEAL, Plan.REVEAL),
+        (None, None, {"is_cap_used_up": True}, Plan.FORFEIT, Plan.REVEAL),
+    ],
+)
+def test_overtaken_model_that_loses_to_the_cap_stays_private_unless_forced(outcome, chance, cap, plan, forced_plan):
+    facts = {"can_forfeit": True, "owner_pays_misses": False, **cap}
+    assert choose_plan(outcome, chance, **facts) is plan
+    assert choose_plan(outcome, chance, **facts, is_forced=True) is forced_plan
+
+
 def test_default_extension_fees_total_at_most_the_bond() -> None:
     assert [limit_extensions(requested, bond=45, fee=10) for requested in (None, 0, 9)] == [4, 0, 9]
 

@@ -6,7 +6,7 @@ Times are Unix seconds, amounts are already formatted.
 from typing import Final
 
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.turn import Plan
+from zarathustra.core.turn import MAX_CAP_LOSS, Plan
 
 PYTHON_WARNING: Final = (
     "This project is scored by its owner's Python code. If that code makes the operators disagree, your model gets no "
@@ -41,26 +41,35 @@ def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, c
     )
 
 
-def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
+def describe_plan(plan: Plan, chance: float, *, fee: str, cap_loss: float = 0.0) -> str:
     """Return the message that says whether the client will reveal a contributor's model or abandon the submission.
 
     The message is shown when another model has become the champion since the contributor's commit.
     """
+    if cap_loss >= MAX_CAP_LOSS:
+        return _describe_capped_plan(plan, cap_loss, fee=fee)
     if plan is Plan.REVEAL:
         return f"your model has a chance of about {chance:.0%} against it, and is revealed"
     how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"
     return f"your model cannot beat it; {how} for the fee of {fee}. The model stays private."
 
 
-def describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
+def describe_unscored_plan(plan: Plan, failure: str, *, fee: str) -> str:
+    """Return the message for a model that could not be scored against the new champion."""
+    if plan is Plan.REVEAL:
+        return f"your model is revealed without a local check: {failure}"
+    return _describe_forfeit(f"it has used up the cap, and your model could not be checked ({failure})", fee=fee)
+
+
+def _describe_capped_plan(plan: Plan, cap_loss: float, *, fee: str) -> str:
     """Return the message for a model that beats the new champion, but loses much of its reward to the cap."""
     loss = f"the cap would now take about {cap_loss:.0%} of your reward"
     if plan is Plan.REVEAL:
         return f"{loss}; your model is revealed, because you forced the submission"
-    return describe_forfeit(loss, fee=fee)
+    return _describe_forfeit(loss, fee=fee)
 
 
-def describe_forfeit(why: str, *, fee: str) -> str:
+def _describe_forfeit(why: str, *, fee: str) -> str:
     """Return the message for a model that is kept private because of the cap."""
     return f"{why}; forfeiting for the fee of {fee}. The model stays private, and you can submit it again."
 

@@ -16,17 +16,11 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import ModelImproved
-from zarathustra.core.formatting.turns import (
-    describe_capped_plan,
-    describe_forfeit,
-    describe_plan,
-    describe_stopping,
-    describe_turn,
-)
+from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn, describe_unscored_plan
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.rewards import compute_unpaid
-from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_capped_plan, choose_plan
+from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
@@ -108,31 +102,30 @@ class Revealer:
         return self._reader.deployment.get_release(self._project_id).protects_contributors
 
     async def _choose_reveal_or_forfeit(self, index: SubmissionIndex, model: Path | None) -> Plan:
-        """Decide whether to reveal the model or to forfeit the submission.
-
-        If the project's best model has changed since the commit, the submitted model is scored against it locally. If
-        it has not changed, the decision is to reveal. So it is if local scoring fails, unless the cap is used up.
-        """
+        """Score the model if the champion has changed since the commit, and report what `choose_plan` decides."""
         if model is None or not await self._has_champion_changed(index):
             return Plan.REVEAL
         project = await self._reader.market.fetch_stored_project(self._project_id)
         fee = (await self._reader.tokens.fetch(project.token)).format(project.fee)
-        is_forced = self._tickets.is_forced(self._ticket)
+        trial, failure = None, ""
         try:
             trial = await self._score_before_deadline(index, model, project.reveal_blocks)
         except ZarathustraError as error:
-            if compute_unpaid(project, project.ledger, project.champion_score) == 0 and not is_forced:
-                why = f"it has used up the cap, and your model could not be checked ({error.message})"
-                self._notify(Notice("new champion", describe_forfeit(why, fee=fee), {"plan": "forfeit"}))
-                return Plan.FORFEIT
-            self._notify(Notice("new champion", f"your model is revealed without a local check: {error.message}"))
-            return Plan.REVEAL
-        chance, is_free = trial.promotion_chance, project.owner_pays_misses
-        if plan := choose_capped_plan(trial.cap_loss, is_forced=is_forced):
-            text = describe_capped_plan(plan, trial.cap_loss, fee=fee)
+            failure = error.message
+        chance = trial.promotion_chance if trial else None
+        plan = choose_plan(
+            trial.outcome if trial else None,
+            chance,
+            can_forfeit=self._can_forfeit,
+            owner_pays_misses=project.owner_pays_misses,
+            cap_loss=trial.cap_loss if trial else 0.0,
+            is_cap_used_up=compute_unpaid(project, project.ledger, project.champion_score) == 0,
+            is_forced=self._tickets.is_forced(self._ticket),
+        )
+        if trial is None:
+            text = describe_unscored_plan(plan, failure, fee=fee)
         else:
-            plan = choose_plan(trial.outcome, chance, can_forfeit=self._can_forfeit, owner_pays_misses=is_free)
-            text = describe_plan(plan, chance or 0, fee=fee)
+            text = describe_plan(plan, chance or 0, fee=fee, cap_loss=trial.cap_loss)
         self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
         return plan
 

@@ -29,6 +29,9 @@ def main() -> None:
     signer = Account.from_key(Account.decrypt(keystore, getpass()))
     w3 = Web3(HTTPProvider(arguments.node))  # add your middleware to it
     project = zarathustra.Zarathustra.from_web3(w3, signer).project(arguments.project)
+    trial = project.dry_run(arguments.model)  # free, whereas a worse model loses its bond
+    if trial.outcome in (zarathustra.Outcome.WORSE, zarathustra.Outcome.INVALID):
+        raise SystemExit(repr(trial))
     submission = project.submit(arguments.model, wait=True)
     print(submission.status)
 

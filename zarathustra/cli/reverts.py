@@ -57,7 +57,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "TimelockUnexpectedOperationState": "The timelock operation is not in the state that this call requires.",
         "TokenNotAllowed": "The administrators do not allow this token for new projects.",
         "TooManyPending": "The project's queue is full; try again when a submission in it is final.",
-        "TooManyPendingOfAccount": "This account has reached its limit of pending submissions in the project.",
+        "TooManyPendingOfAccount": "The author or payer has too many pending submissions; wait until one is final.",
         "UnknownProject": "To see the projects of this network, run `zarathustra project list`.",
         "UnknownSubmission": "To see a project's latest submissions, run `zarathustra project show`.",
         "UnknownTask": "There is no task with this id.",

@@ -324,6 +324,11 @@ class Reason(Enum):
         "the champion has changed",
         "Operators compare an entry with the current champion, not with the one that it was trained against.",
     )
+    BOND_AT_RISK = _chain(
+        "bond_at_risk",
+        "the entry would lose its bond",
+        "An entry that is invalid, or clearly worse than the champion, loses its bond.",
+    )
     NO_REWARD = _chain(
         "no_reward",
         "nothing can be won",

@@ -52,6 +52,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.system.terminal import confirm_always, confirm_if_interactive
 
 
 def wait_option(command: F) -> F:
@@ -134,13 +135,15 @@ def submit(
     without a prize, a relayer does the rest, as long as it keeps running. Otherwise the entry stays on your machine,
     and you must run `zarathustra submission resume --wait` once the test set is released.
 
-    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the champion
-    has changed since you pulled the project, it first checks that the entry would keep its bond. An entry that cannot
-    beat a new champion at its turn is forfeited for one fee and stays private. Once the bond is paid, the command
-    retries through outages until the reveal deadline. If the queue is full, --wait also waits for a free slot.
+    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the project
+    has a goal or a new champion, it first checks that the entry would keep its bond. If not, it stops. Before the first
+    win, it asks instead, or only warns without a terminal. An entry that cannot beat a new champion at its turn is
+    forfeited for one fee and stays private. Once the bond is paid, the command retries through outages until the reveal
+    deadline. If the queue is full, --wait also waits for a free slot.
 
-    If the command is interrupted, run it again or run `submission resume`. Neither pays twice. If you lose the machine,
-    run it on another one, with the same key and file.
+    If the command is interrupted, run `submission resume`, which never pays twice. Repeating `submit` with the same key
+    and file also continues a pending submission, on any machine. But once that is final, `submit` reports its verdict,
+    and can pay a new bond.
     """
     steps, wait, max_extensions = Steps(as_json=as_json), waiting["wait"], waiting["max_extensions"]
     with _add_nothing_paid_note(steps):
@@ -171,6 +174,7 @@ def submit(
                 notify=notify,
                 force=parameters.force,
                 queue_seconds=wait or 0,
+                confirm=confirm_always if as_json else confirm_if_interactive,
             )
             is_final = await follow_submission(client, entered, steps, wait, max_extensions)
             steps.finish()

@@ -65,6 +65,7 @@ from zarathustra.sdk.submissions.progress import log_reward
 from zarathustra.sdk.submissions.retrying import build_warning, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
+from zarathustra.system.terminal import confirm_if_interactive
 
 if TYPE_CHECKING:
     from torch import nn
@@ -207,11 +208,13 @@ class ProjectHandle:
         `resume` does. If you have no ETH, a relayer pays the gas, and if you have no key, one is created. In a
         continuous project, it pays the bond, blocks until it is the submission's turn, and reveals the model. If the
         model cannot beat a new champion by then, it is forfeited for one fee. To return right after paying, use
-        `commit`. If the champion has changed since you pulled the project, both first check that the bond is safe.
+        `commit`. If the project has a goal or a new champion, both first check that the bond is safe, and stop if not.
+        Before the first win, they ask instead, or only warn without a terminal, as in a notebook. So call `dry_run`
+        first.
 
-        If the call is interrupted, repeat it with the same model, or run `zarathustra submission resume`. Neither pays
-        twice. On another machine, repeating it restores the submission, even after a competition's
-        deadline.
+        If the call is interrupted, run `zarathustra submission resume`, which never pays twice. Repeating the call with
+        the same model also continues a pending submission, on any machine, and even after a competition's deadline. But
+        once a submission is final, the call reports its verdict, and can pay a new bond.
 
         Args:
             model: The model to enter.
@@ -220,8 +223,7 @@ class ProjectHandle:
             wait: Also wait for a free slot if the queue is full, and for the final outcome.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
-                better than a constant or was misread, if `fitted_on` was edited, or if a new champion may cost the
-                bond.
+                better than a constant or was misread, if `fitted_on` was edited, or if the bond may be lost.
             free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
             private: Keep this model's scores off the leaderboards. A class whose host grades it refuses this.
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
@@ -236,7 +238,8 @@ class ProjectHandle:
 
         Raises:
             Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low. The
-                reason is `Reason.NEW_CHAMPION` if a new champion has stopped the submission.
+                reason is `Reason.NEW_CHAMPION` if a new champion has stopped the submission, and `Reason.BOND_AT_RISK`
+                if you have declined at the terminal.
         """
         trusting, wallet = (None if one is None else parse_recipient(one) for one in (leave_with_relayer, pay_to))
         options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join, note=note)
@@ -256,7 +259,13 @@ class ProjectHandle:
                 return replace(position, placement=entry.placement, counts=entry.counts)
             options.require_defaults(self.project_id)
             entered = await enter(
-                client, tickets, self.project_id, content, force=force, queue_seconds=inf if wait else 0
+                client,
+                tickets,
+                self.project_id,
+                content,
+                force=force,
+                queue_seconds=inf if wait else 0,
+                confirm=confirm_if_interactive,
             )
             if wait:
                 await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
@@ -282,7 +291,9 @@ class ProjectHandle:
         async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
             if await is_in_competition(client.reader, self.project_id):
                 raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the entry with `submit`")
-            return await commit_model(client, tickets, self.project_id, content, force=force)
+            return await commit_model(
+                client, tickets, self.project_id, content, force=force, confirm=confirm_if_interactive
+            )
 
         return self.submission(self.network.act(send_commit))
 

@@ -9,6 +9,7 @@ from enum import StrEnum
 from importlib.util import find_spec
 from typing import Final
 
+from zarathustra.core.bond_risk import LOSES_BOND
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.offers import Offer
@@ -23,10 +24,12 @@ from zarathustra.files.weights import fit_submission
 from zarathustra.formats.cap_texts import check_test_noise
 from zarathustra.formats.gain_texts import describe_next_step, explain_miss
 from zarathustra.formats.measures import Measure
+from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.model_file import Usage, measure_usage
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_parameters_limit
 from zarathustra.formats.report import compute_scores
+from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
@@ -56,6 +59,11 @@ FAILURES: Final = {
 MAX_DRAWINGS: Final = 8
 DRAWING_SECONDS: Final = 15.0  # after which no further seed is tried
 NOTABLE_CAP_LOSS: Final = 0.02
+OTHER_FROZEN_WEIGHTS: Final = (
+    "If this is an adapter's folder that does well in torch, it was probably trained on other frozen weights than the "
+    "project's, such as a pooler that `from_pretrained` initializes at random. Call `zarathustra.load_champion` on "
+    "your model before you train it."
+)
 
 Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
 Pairs = Sequence[tuple[ModelRun, ModelRun]]  # of champion and challenger, on equal data
@@ -90,7 +98,7 @@ class Trial:
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
         late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
         best_reward: What a perfect model would earn now in a continuous project.
-        warnings: Sentences on clipped losses, the cap, a noisy test, a missing sandbox, or a lack of funds.
+        warnings: Sentences on a lost bond, clipped losses, the cap, a noisy test, a missing sandbox, or missing funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
     """
@@ -173,6 +181,9 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes, *,
     else:
         trial = await _try_against_champion(project, artefacts, request, trust_owner=trust_owner)
         record.save_dry_run(compute_cid(parameters), trial.outcome)
+        if trial.outcome in LOSES_BOND:
+            bond = (await reader.tokens.fetch(project.params.token)).format(project.params.bond)
+            trial = _warn_of_lost_bond(trial, bond, artefacts.base)
         if trial.outcome in SCORED:
             trial = _add_rewards(trial, project, await fetch_best_offer(reader, project_id, artefacts.spec.measure))
         if trial.best_reward and has_goal(artefacts.evaluator):
@@ -217,6 +228,13 @@ async def _try_against_champion(
         sample = [round_score for _, challenger in pairs for round_score in challenger.scores]
         warnings = (*warnings, *check_test_noise(project.params, compute_standard_error(sample, trial.rounds)))
     return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)
+
+
+def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:
+    warnings = [f"Submitting this model would lose your bond of {bond}."]
+    if trial.outcome is Outcome.WORSE and base and ADAPTER_CONFIG in read_metadata(base):
+        warnings.append(OTHER_FROZEN_WEIGHTS)
+    return replace(trial, warnings=(*trial.warnings, *warnings))
 
 
 def check_cap_loss(trial: Trial) -> list[str]:

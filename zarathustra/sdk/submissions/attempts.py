@@ -27,28 +27,37 @@ class Attempts:
     pending: SubmissionIndex | None
     finished: Mapping[SubmissionIndex, StoredSubmission]
     unrecognized: Mapping[SubmissionIndex, bytes]
+    uses_external_wallet: bool = False
 
 
 async def fetch_attempts(client: Client, new: Ticket) -> Attempts:
     """Search the contract's storage for the model of a new ticket. With an external wallet, its random salt stays."""
-    if (derive_salt := client.derive_salt) is None:
-        return Attempts(new, None, {}, {})
     own = await client.reader.market.fetch_submissions_of(new.project_id, client.address)
-    labels = (Cid(f"{new.parameters_cid}/{attempt}") for attempt in range(len(own) + 1))
-    tickets = [replace(new, salt=derive_salt(new.chain_id, new.market, new.project_id, label)) for label in labels]
-    by_commitment = {ticket.commitment: ticket for ticket in tickets}
+    revealed = {index: stored for index, stored in own.items() if stored.content == cid_hash(new.parameters_cid)}
+    if (derive_salt := client.derive_salt) is None:
+        judged = {index: stored for index, stored in revealed.items() if stored.status is SubmissionStatus.FINAL}
+        return Attempts(new, None, judged, {}, uses_external_wallet=True)
+
+    def derive_ticket(*, earlier_attempts: int) -> Ticket:
+        label = Cid(f"{new.parameters_cid}/{earlier_attempts}")
+        return replace(new, salt=derive_salt(new.chain_id, new.market, new.project_id, label))
+
+    possible_tickets = (derive_ticket(earlier_attempts=count) for count in range(len(own) + 1))
+    by_commitment = {ticket.commitment: ticket for ticket in possible_tickets}
     finished: dict[SubmissionIndex, StoredSubmission] = {}
     unrecognized: dict[SubmissionIndex, bytes] = {}
     for index, stored in own.items():
-        is_same_model = stored.content in by_commitment or stored.content == cid_hash(new.parameters_cid)
+        is_same_model = stored.content in by_commitment or index in revealed
         if is_same_model and stored.status is not SubmissionStatus.FINAL:
-            ticket = by_commitment.get(stored.content, tickets[len(finished)])
+            # A reveal overwrites the commitment on chain. The number of attempts before this one still gives its salt.
+            ticket = by_commitment.get(stored.content) or derive_ticket(earlier_attempts=len(finished))
             return Attempts(await _backdate(client.reader, ticket, index), index, finished, unrecognized)
         if is_same_model:
             finished[index] = stored
         elif stored.status is SubmissionStatus.COMMITTED:
             unrecognized[index] = stored.content
-    return Attempts(tickets[len(finished)], None, finished, unrecognized)
+    next_ticket = derive_ticket(earlier_attempts=len(finished))
+    return Attempts(next_ticket, None, finished, unrecognized)
 
 
 async def _backdate(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> Ticket:

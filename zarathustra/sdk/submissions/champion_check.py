@@ -1,23 +1,23 @@
-"""Checks, before a bond is paid, whether the champion has changed while the contributor was training.
+"""Checks a model against the champion before its bond is paid, and acts on the decision of `decide_commit`.
 
 The contracts limit the loss to one fee only if the champion changes after the commit.
 """
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.core.bond_risk import Decision, NoScore, Risk, Situation, Step, decide_commit
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.turn import MAX_CAP_LOSS
-from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
+from zarathustra.core.types import ProjectId
 from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.owner_code.consent import Consent
-from zarathustra.sdk.evaluation.dry_runs import Trial, check_cap_loss, try_model
+from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, try_model
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_champion_record
@@ -25,8 +25,9 @@ from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.attempts import Attempts
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.system.terminal import Confirm, confirm_always
 
-LOSES_BOND: Final = (Outcome.WORSE, Outcome.INVALID)
+STOP_REASONS: Final = (Reason.NEW_CHAMPION, Reason.BOND_AT_RISK)
 OVERRIDE: Final = "To submit anyway, pass --force (force=True in Python)"
 PREDICTIONS: Final = {
     Outcome.IMPROVED: "your model beats the current champion",
@@ -47,19 +48,22 @@ async def validate_may_score(reader: Reader, project_id: ProjectId) -> None:
 
 @dataclass(frozen=True)
 class ChampionCheck:
-    """The last check before a commit. With `force`, it only reports a new champion, and scores nothing."""
+    """The last check before a commit. With `force`, it only reports and warns, and scores nothing."""
 
     reader: Reader
     tickets: TicketFolder
     notify: Notify
     score: TryModel = try_model
     force: bool = False
+    confirm: Confirm = confirm_always
     _champions: set[str] = field(default_factory=set, init=False)  # met by this command, which may wait for a slot
+    _confirmed: set[Risk] = field(default_factory=set, init=False)
 
     async def run(self, model: bytes, attempts: Attempts) -> None:
-        """Raise Invalid(NEW_CHAMPION) if a new champion would cost the bond, or might in a project with a goal."""
+        """Raise Invalid(NEW_CHAMPION) if the decision is to stop, and Invalid(BOND_AT_RISK) if a person declines."""
         project_id, checked = attempts.ticket.project_id, None
         self._warn_of_lost_tickets(attempts)
+        self._report_verdicts(attempts)
         # Scoring takes time, in which yet another model can win.
         while (record := await fetch_champion_record(self.reader, project_id)) != checked:
             self._champions.add(record.champion)
@@ -74,88 +78,94 @@ class ChampionCheck:
                 why = f"Your submission {index} is not revealed, and this file does not restore its missing ticket."
                 self.notify(build_warning(f"{why} {RESTORE_TICKET} This file pays a bond of its own."))
 
-    async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> None:
-        project_id, cid = attempts.ticket.project_id, attempts.ticket.parameters_cid
-        project, seen = await self.reader.market.fetch_project(project_id), record.list_seen()
-        champion = project.champion_index
-        is_baseline = champion == BASELINE_INDEX
-        is_copy = cid == project.params.parameters_cid if is_baseline else cid_hash(cid).hex() == record.champion
-        if champion in attempts.finished and not self.force and await self._has_goal(project_id):
-            show = f"`zarathustra submission show {project_id} {champion}` shows your reward"
-            raise Invalid(Reason.NEW_CHAMPION, f"this model has won, and is already the champion: {show}. {OVERRIDE}")
-        if is_copy:
-            self.notify(
-                build_warning("This model is already the champion, so it cannot win, and can cost you the fee.")
-            )
-        elif is_baseline:
+    def _report_verdicts(self, attempts: Attempts) -> None:
+        if not attempts.finished:
             return
-        elif seen - {record.champion} or _was_overtaken(attempts, champion):
-            news = f"submission {champion} has become the champion since you started"
-            self.notify(Notice("new champion", news, {"new_champion": champion}))
-            if not self.force:
-                _require_no_lost_bond(attempts, champion)
-                await self._require_safe(project_id, record, model, cid)
-        elif await self._has_goal(project_id):
-            # The weights may come from another machine, and so be older than every champion that this one has seen.
-            if not self.force and (record.find_dry_run(cid) or await self._may_score(project_id)):
-                await self._require_safe(project_id, record, model, cid)
-            elif not record.find_dry_run(cid):
-                why = "This model was not tried against the champion, and a clearly worse one loses its bond."
-                self.notify(build_warning(f"{why} `zarathustra submission dry-run` compares the two for free."))
+        verdicts = [{"index": index, "outcome": stored.outcome.name} for index, stored in attempts.finished.items()]
+        listed = ", ".join("{outcome} as submission {index}".format_map(verdict) for verdict in verdicts)
+        text = f"this model was {listed}. Submitting it again takes a new bond"
+        self.notify(Notice("earlier verdict", text, {"earlier_verdicts": verdicts}))
 
-    async def _may_score(self, project_id: ProjectId) -> bool:
+    async def _check_against(self, record: ChampionRecord, model: bytes, attempts: Attempts) -> None:
+        project_id, failure = attempts.ticket.project_id, ""
+        situation = await self._fetch_situation(record, attempts)
+        if situation.has_new_champion and not situation.is_copy:
+            news = f"submission {situation.champion} has become the champion since you started"
+            self.notify(Notice("new champion", news, {"new_champion": situation.champion}))
+        if decide_commit(situation).step is Step.DRY_RUN:
+            situation, failure = await self._add_dry_run(situation, project_id, model)
+        await self._act(decide_commit(situation), situation, project_id, failure)
+
+    async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
+        project_id, cid = attempts.ticket.project_id, attempts.ticket.parameters_cid
+        project = await self.reader.market.fetch_project(project_id)
+        spec = await fetch_spec(self.reader, project_id, "evaluator", project=project)
+        is_baseline = project.champion_index == BASELINE_INDEX
+        return Situation(
+            champion=project.champion_index,
+            has_goal=has_goal(spec.get_file("evaluator")),
+            dry_run=record.find_dry_run(cid) or NoScore.NOT_STARTED,
+            verdicts={index: stored.outcome for index, stored in attempts.finished.items()},
+            is_copy=cid == project.params.parameters_cid if is_baseline else cid_hash(cid).hex() == record.champion,
+            has_seen_other_champion=bool(record.list_seen() - {record.champion}),
+            is_overtaken_meanwhile=len(self._champions) > 1,
+            uses_external_wallet=attempts.uses_external_wallet,
+            is_forced=self.force,
+        )
+
+    async def _add_dry_run(self, situation: Situation, project_id: ProjectId, model: bytes) -> tuple[Situation, str]:
+        """Return the situation after a dry run and, if that gave no result, the reason."""
         try:
             await validate_may_score(self.reader, project_id)
-        except Invalid:
-            return False
-        return True
-
-    async def _require_safe(self, project_id: ProjectId, record: ChampionRecord, model: bytes, cid: Cid) -> None:
-        try:
-            outcome = record.find_dry_run(cid) or await self._dry_run(project_id, model)
         except ZarathustraError as error:
-            if error.reason is Reason.NEW_CHAMPION:
-                raise
-            why = (
-                f"your model was not tried against the new champion ({error.message}). "
-                f"`zarathustra submission dry-run {project_id} FILE` shows whether it would lose its bond"
-            )
-            if await self._has_goal(project_id):
-                raise Invalid(Reason.NEW_CHAMPION, f"{why}. Then submit again. {OVERRIDE}") from error
-            self.notify(build_warning(why))
-            return
-        if outcome in LOSES_BOND:
-            why = f"your model is {outcome.name} in a dry run against the new champion, and would lose its bond"
-            advice = f"Get the champion with `zarathustra project pull {project_id} FOLDER`, and train on"
-            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {advice}. {OVERRIDE}")
-        self.notify(Notice("dry run", PREDICTIONS.get(outcome, f"{outcome.name}, which does not cost the bond")))
-
-    async def _dry_run(self, project_id: ProjectId, model: bytes) -> Outcome:
-        await validate_may_score(self.reader, project_id)
-        trial = await self.score(self.reader, project_id, model)
+            no_score = NoScore.NOT_ALLOWED if isinstance(error, Invalid) else NoScore.FAILED
+            return replace(situation, dry_run=no_score), error.message
+        try:
+            trial = await self.score(self.reader, project_id, model)
+        except ZarathustraError as error:
+            return replace(situation, dry_run=NoScore.FAILED), error.message
         for warning in check_cap_loss(trial):
             self.notify(build_warning(warning))
-        is_overtaken = len(self._champions) > 1
-        if is_overtaken and trial.cap_loss >= MAX_CAP_LOSS:  # nobody may be there to read the warning
-            why = "another model has won meanwhile, and the cap would now take half of your reward or more"
-            raise Invalid(Reason.NEW_CHAMPION, f"{why}. To accept that, submit again")
-        return trial.outcome
+        if OTHER_FROZEN_WEIGHTS in trial.warnings:
+            self.notify(build_warning(OTHER_FROZEN_WEIGHTS))
+        return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), ""
 
-    async def _has_goal(self, project_id: ProjectId) -> bool:
-        return has_goal((await fetch_spec(self.reader, project_id, "evaluator")).get_file("evaluator"))
+    async def _act(self, decision: Decision, situation: Situation, project_id: ProjectId, failure: str) -> None:
+        step, risk = decision
+        if risk is None:
+            if isinstance(outcome := situation.dry_run, Outcome):
+                self.notify(Notice("dry run", PREDICTIONS.get(outcome, f"your model is {outcome.name}")))
+            return
+        why = _describe_risk(risk, situation, project_id, failure)
+        if step is Step.STOP:
+            override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
+            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {override}")
+        self.notify(build_warning(f"{why[0].upper()}{why[1:]}."))
+        if step is Step.ASK and risk not in self._confirmed:
+            project = await self.reader.market.fetch_stored_project(project_id)
+            bond = (await self.reader.tokens.fetch(project.token)).format(project.bond)
+            if not await self.confirm(f"Submit anyway, and probably lose the bond of {bond}?"):
+                raise Invalid(Reason.BOND_AT_RISK, f"the model was not submitted. {OVERRIDE}")
+            self._confirmed.add(risk)
 
 
-def _require_no_lost_bond(attempts: Attempts, champion: SubmissionIndex) -> None:
-    """Raise Invalid if operators have already found this model clearly worse than the current champion."""
-    for index, stored in attempts.finished.items():
-        if index > champion and stored.outcome is Outcome.WORSE:
-            why = f"this model was WORSE than the same champion as submission {index}, and would lose its bond"
-            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {OVERRIDE}")
-
-
-def _was_overtaken(attempts: Attempts, champion: SubmissionIndex) -> bool:
-    """Return whether the model's earlier attempts point to a new champion. Every machine can see them."""
-    return any(
-        index < champion or stored.outcome in (Outcome.WORSE, Outcome.UNREVEALED)
-        for index, stored in attempts.finished.items()
-    )
+def _describe_risk(risk: Risk, situation: Situation, project_id: ProjectId, failure: str) -> str:
+    champion = "the new champion" if situation.has_new_champion else "the champion"
+    match risk:
+        case Risk.ALREADY_WON:
+            show = f"zarathustra submission show {project_id} {situation.champion}"
+            return f"this model has won, and is already the champion: `{show}` shows your reward"
+        case Risk.COPY_OF_CHAMPION:
+            return "this model is already the champion, so it cannot win, and can cost you the fee"
+        case Risk.FAILED_BEFORE:
+            verdict = "WORSE than the same champion" if situation.was_worse else "INVALID"
+            return f"this model was {verdict} when operators scored it, and would lose its bond"
+        case Risk.FAILS_DRY_RUN:
+            why = f"your model is {situation.dry_run.name} in a dry run against {champion}, and would lose its bond"
+            return f"{why}. Get the champion with `zarathustra project pull {project_id} FOLDER`, and train on"
+        case Risk.UNTRIED:
+            cause = f" ({failure})" if failure else ""
+            advice = f"`zarathustra submission dry-run {project_id} FILE` shows for free whether it would lose its bond"
+            return f"your model was not tried against {champion}{cause}. {advice}"
+        case Risk.CAPPED:
+            return "another model has won meanwhile, and the cap would now take half of your reward or more"

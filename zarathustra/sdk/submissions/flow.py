@@ -25,7 +25,7 @@ from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.submissions.attempts import fetch_attempts
-from zarathustra.sdk.submissions.champion_check import ChampionCheck, TryModel
+from zarathustra.sdk.submissions.champion_check import STOP_REASONS, ChampionCheck, TryModel
 from zarathustra.sdk.submissions.contributor import (
     check_parameters,
     commit,
@@ -38,6 +38,7 @@ from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, ret
 from zarathustra.sdk.submissions.revealing import Revealer, has_python_evaluator
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.system.terminal import Confirm, confirm_always
 
 NEVER: Final = BlockNumber(2**64)
 
@@ -121,15 +122,16 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
     score: TryModel = try_model,
     force: bool = False,
     queue_seconds: float = 0,
+    confirm: Confirm = confirm_always,
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
     Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
     another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
     model, and as `ChampionCheck` does, which `force` overrides. If the queue is full, this waits up to `queue_seconds`
-    for a free slot, and then repeats all checks.
+    for a free slot, and then repeats all checks. `confirm` is asked before a bond is paid that will probably be lost.
     """
-    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force)
+    check = ChampionCheck(client.reader, tickets, skip_repeats(notify), score, force, confirm)
 
     async def submit() -> Entered:
         path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
@@ -146,12 +148,13 @@ async def commit_model(
     notify: Notify = log_notice,
     *,
     force: bool = False,
+    confirm: Confirm = confirm_always,
 ) -> SubmissionIndex:
     """Commit to a model and pay the bond, without revealing it. Call `resume_submission` afterwards to reveal it.
 
     Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
     """
-    check = ChampionCheck(client.reader, tickets, notify, force=force)
+    check = ChampionCheck(client.reader, tickets, notify, force=force, confirm=confirm)
 
     async def submit() -> SubmissionIndex:
         path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
@@ -210,7 +213,7 @@ async def _check_unpaid_ticket(
     try:
         await check.run(read_saved_parameters(ticket, model), await fetch_attempts(client, ticket))
     except Invalid as error:
-        if error.reason is not Reason.NEW_CHAMPION:
+        if error.reason not in STOP_REASONS:
             raise
         # Another process may have paid during the check, and its transaction may be mined between two of these reads.
         if await is_unpaid() and await find_submission(client.reader, ticket) is None:

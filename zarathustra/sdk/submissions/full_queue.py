@@ -19,6 +19,10 @@ FULL: Final = (
     "the project's queue is full. Submit again later, or use `submit --wait` without a time limit (wait=True in "
     "Python), which waits for a free slot"
 )
+ACCOUNT_LIMIT: Final = (
+    "you already have as many pending submissions in this project as one account may, counting those that you pay "
+    "for. Run `zarathustra submission resume --wait` to finish yours, and submit again once one has its verdict"
+)
 WAITING: Final = Notice("queue", "full; waiting for a free slot. No bond is paid until then, so it is safe to stop")
 
 T = TypeVar("T")
@@ -37,6 +41,8 @@ async def join_queue(
         try:
             return await submit()
         except Invalid as error:
+            if error.details.get("error") == "TooManyPendingOfAccount":
+                error.message = ACCOUNT_LIMIT
             if error.details.get("error") != "TooManyPending":
                 raise
             if get_time() >= deadline or not await _wait_for_slot(reader, project_id, notify, deadline):

@@ -25,7 +25,7 @@ from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-FAIR, GOOD, BEST = map(build_model, (0.7, 0.5, 0.1))
+BAD, FAIR, GOOD, BEST = map(build_model, (2, 0.7, 0.5, 0.1))
 
 
 @dataclass
@@ -80,6 +80,45 @@ async def notebook(market, tmp_path, monkeypatch, request):
 
 async def never_score(*_):
     raise AssertionError("the owner's code must not run")
+
+
+async def decline(_question):
+    return False
+
+
+async def test_before_the_first_win_a_person_keeps_the_bond_and_a_script_is_warned(notebook):
+    generate_data(notebook.folder, 8)
+    with pytest.raises(Invalid, match="bond_at_risk"):
+        await notebook.submit(BAD, confirm=decline)
+    assert await notebook.count_bonds() == 0
+    assert not notebook.tickets.list_open(notebook.market.deployment, notebook.client.address).tickets
+    notebook.notices.clear()
+    await notebook.submit(BAD, score=never_score)
+    assert "WORSE in a dry run" in notebook.output
+    assert await notebook.count_bonds() == 1
+    assert "lose your bond of" in repr(await dry_runs.try_model(notebook.client.reader, 1, BAD))
+
+
+@pytest.mark.parametrize("uses_wallet", [False, True])
+async def test_repeated_submission_reports_its_verdict_before_it_pays(notebook, uses_wallet):
+    if uses_wallet:
+        notebook.client = replace(notebook.client, derive_salt=None)
+    await notebook.submit(BAD, score=never_score, confirm=decline)
+    await notebook.market.certify(Verdict(challenger_score=-5_000_000, gain_lower_bound=-5_000_000))
+    notebook.lose_machine()
+    with pytest.raises(Invalid, match="bond_at_risk"):
+        await notebook.submit(BAD, confirm=decline)
+    assert "WORSE as submission 1" in notebook.output
+    assert await notebook.count_bonds() == 1
+    assert (await notebook.submit(BAD, confirm=decline, force=True)).index == 2
+
+
+async def test_third_pending_commit_says_what_to_do(notebook):
+    for model in (FAIR, GOOD):
+        await commit_model(notebook.client, notebook.tickets, 1, model)
+    with pytest.raises(Invalid, match=r"as many pending submissions.*submission resume --wait") as caught:
+        await commit_model(notebook.client, notebook.tickets, 1, BEST)
+    assert caught.value.details["error"] == "TooManyPendingOfAccount"
 
 
 @pytest.mark.parametrize("notebook", [GOAL, None], indirect=True)

@@ -475,6 +475,9 @@ class Project:
     capped_total: Annotated[
         Amount | None, Meta(description="CAPPED: the paid and withheld rewards, which count against the cap.")
     ] = None
+    winners_at_max_reward: Annotated[
+        int, Meta(description="How many more rewards the project can pay, even if each is the maximum.")
+    ] = 0
 
     @property
     def ledger(self) -> Ledger:

@@ -91,6 +91,11 @@ class Offer:
         return min(1 + spare // (self.min_reward or self.max_reward), self.budget // self.fee)
 
     @property
+    def winners_at_max_reward(self) -> int:
+        """The number of further winners that the project can pay, even if each wins the maximum reward."""
+        return min(self.pool // self.max_reward, self.budget // self.fee) if self.reward else 0
+
+    @property
     def lacks_funds(self) -> bool:
         """Whether the project has stopped for a lack of funds, so that a top-up would continue it."""
         return self.is_open and (self.pool < self.max_reward or self.budget < self.fee)

@@ -264,13 +264,18 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
     if competition and competition.is_sealed and (duties := list_duties(build_state(project, now=now), Role.OWNER)):
         return [_build_release_action(project, competition, duty) for duty in duties if project.expects_release]
     if project.lacks_funds:
-        return [_build_top_up_action(project)]
+        text = "If you do not want to top it up, close the project to get the rest of your escrow back."
+        return [_build_top_up_action(project), _build_close_action(project, text, escrow=escrow, pending=pending)]
     if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
         text = "Nothing more can be won. Close the project to get the rest of your escrow back."
-        is_due = project.status == ProjectStatus.OPEN.name or not pending
-        command = f"zarathustra project close {number}"
-        return [_build_action(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))]
+        return [_build_close_action(project, text, escrow=escrow, pending=pending)]
     return []
+
+
+def _build_close_action(project: Project, text: str, *, escrow: int, pending: int) -> Action:
+    is_due = project.status == ProjectStatus.OPEN.name or not pending
+    command = f"zarathustra project close {project.project_id}"
+    return _build_action(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))
 
 
 def _build_top_up_action(project: Project) -> Action:

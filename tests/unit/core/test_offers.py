@@ -36,6 +36,7 @@ def test_funded_project_offers_the_maximum_reward_and_counts_payable_winners() -
 def test_small_wins_each_use_only_their_part_of_the_pool() -> None:
     offer = replace(OPEN, pool=Wei(19), budget=Wei(50)).limit_to(None, min_gain=3, rule=RewardRule.LINEAR, rate=1)
     assert offer.winners == 4  # the pool has 19, 16, 13 and 10 before them
+    assert offer.winners_at_max_reward == 1
 
 
 def test_only_a_project_with_time_left_waits_for_a_top_up() -> None:

@@ -458,7 +458,12 @@ def _add_best_offer(project: Project, offer: Offer) -> Project:
         project = replace(project, has_reached_goal=project.measure.has_reached_goal(project.champion_score))
         offer = offer.limit_to(headroom, min_gain=terms.min_gain, rule=rule, rate=rate, unpaid=unpaid)
     return replace(
-        project, obstacle=offer.obstacle, reward=str(offer.reward), winners=offer.winners, lacks_funds=offer.lacks_funds
+        project,
+        obstacle=offer.obstacle,
+        reward=str(offer.reward),
+        winners=offer.winners,
+        winners_at_max_reward=offer.winners_at_max_reward,
+        lacks_funds=offer.lacks_funds,
     )
 
 
@@ -482,7 +487,7 @@ def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project
         obstacle = GRADING
     obstacle = ENDINGS[competition.ending] if competition.ending else obstacle
     project = replace(project, competition=competition, score_to_beat=None, obstacle=obstacle)
-    return project if obstacle else replace(project, reward=str(offer.reward), winners=1)
+    return project if obstacle else replace(project, reward=str(offer.reward), winners=1, winners_at_max_reward=1)
 
 
 def find_data_source(project: Project, measure: Measure | None) -> DataSource:

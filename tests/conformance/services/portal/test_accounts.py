@@ -40,7 +40,7 @@ CASES = {
     3: (
         [*enter(3, 1, Outcome.IMPROVED, 700_000, reward=600, contributor=RIVAL), [commit(3, 2)]],
         [("CANCEL", True, BOND)],
-        [("TOP_UP", True, None)],
+        [("TOP_UP", True, None), ("CLOSE", True, "480")],
     ),
     4: ([[commit(4, 1), count_down(4, HEAD - 1)]], [("REVEAL", True, BOND)], [("EXPIRE", True, None)]),
     5: (

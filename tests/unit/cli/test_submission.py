@@ -17,6 +17,7 @@ from zarathustra.cli.errors import describe_error
 from zarathustra.core.competition import Phase, Stage, TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SubmissionIndex
 from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.network.config import NetworkFile, save_network
@@ -90,6 +91,20 @@ def test_interrupted_entrant_is_told_once_to_submit_the_file_again(tmp_path, mon
     facts = session.Session(NetworkFile(("http://node",), "http://store", record).network, key, folder).explain()
     assert [entry["stage"] for entry in facts] == ["registered", "registered"]
     assert capsys.readouterr().err.count("submit it again") == 1
+
+
+@pytest.mark.parametrize("has_prize", [True, False])
+def test_interrupted_entrant_gets_the_date_to_come_back_for_a_prize(tmp_path, monkeypatch, capsys, has_prize):
+    async def fetch_states(_network, _tickets):
+        competition = SimpleNamespace(phase=Phase.REGISTRATION, release_from=2_000_000_000)
+        return [Position(1, competition, Stage.REGISTERED, has_prize=has_prize)], 12
+
+    monkeypatch.setattr(session, "_fetch_submission_states", fetch_states)
+    record, key, folder = build_record(), EcdsaSecretKey.generate(), TicketFolder(tmp_path)
+    place = record.chain_id, record.deployment.model_submission, compute_address(key)
+    folder.create(Ticket(*place, ProjectId(1), CID, bytes(32), BlockNumber(1)), b"model")
+    session.Session(NetworkFile(("http://node",), "http://store", record).network, key, folder).explain()
+    assert (f"resume --wait` by {format_date(2_000_000_000)}" in capsys.readouterr().err) == has_prize
 
 
 def test_wallet_is_the_only_step_that_json_commands_print_on_standard_error(capsys):

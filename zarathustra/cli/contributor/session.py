@@ -16,7 +16,7 @@ from zarathustra.cli import INTERRUPTED
 from zarathustra.cli.context import FOLDER, F, echo_json
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Retry, ZarathustraError
-from zarathustra.core.formatting.dates import format_blocks
+from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
@@ -104,6 +104,9 @@ class Session:
             f"interrupted     project {ticket.project_id}: {_describe_interruption(path, standing, block_seconds)}"
             for (path, ticket), standing in zip(left, standings, strict=True)
         ]
+        for (_path, ticket), standing in zip(left, standings, strict=True):
+            if isinstance(standing, Position) and self.folder.find_parameters(ticket):
+                lines += _remind_to_claim(standing)
         click.echo("\n".join(dict.fromkeys(lines)), err=True)  # a competition's entries can share one line
         click.echo(f"resume with     {GO_ON}", err=True)
         return [to_facts(path, ticket, standing) for (path, ticket), standing in zip(left, standings, strict=True)]
@@ -115,6 +118,16 @@ def _describe_interruption(path: Path, standing: Standing | Position | None, blo
         return "if you were submitting a file, submit it again. The same file never counts twice."
     state = describe_standing(standing, block_seconds) if standing else "cannot check whether the bond is paid"
     return f"{state}; ticket {path}"
+
+
+def _remind_to_claim(position: Position) -> list[str]:
+    """Return a line with the date by which an entrant must be back. In later phases, the entry's status has it."""
+    if position.competition.phase is not Phase.REGISTRATION or not position.has_prize:
+        return []
+    return [
+        f"come back       project {position.project_id}: unless `submit` has left your entry with relayers, run "
+        f"`{GO_ON} --wait` by {format_date(position.competition.release_from)}, or you may miss the time to claim."
+    ]
 
 
 def is_interruption(error: ZarathustraError) -> bool:

@@ -17,6 +17,7 @@ from tests.kit.relayed_world import world as world  # noqa: PLC0414
 from tests.kit.relayer import RunningRelayer, release_with_real_check
 from zarathustra.chain.contract_releases import FIFTH, NEWEST
 from zarathustra.chain.wallets import validate_receiver
+from zarathustra.cli.errors import describe_error
 from zarathustra.core.competition import Payee
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -209,3 +210,17 @@ async def test_author_who_claims_without_relayers_replaces_its_old_wallet_on_cha
     await release_with_real_check(world.contest)
     await entrants.resume(0, is_free=False)
     assert (await client.reader.holdout.fetch_payee(1, client.address)).address == NEW_WALLET
+
+
+@pytest.mark.parametrize("is_corrected", [False, True])
+async def test_refused_entry_names_the_wallet_that_is_paid_and_how_to_change_it(world, is_corrected):
+    entrants = await enter_without_ether(world, relayer := await world.start_relayer())
+    await release_with_real_check(world.contest)
+    with pytest.raises(Invalid, match="too late to register") as refused:
+        await entrants.enter(0, GOOD, **CHANGE)
+    named = [wallet for wallet in (WALLET, NEW_WALLET) if wallet.hex() in describe_error(refused.value)]
+    if is_corrected:
+        named = [(await entrants.enter(0, BEST, **CHANGE)).pay_to]
+    await world.finish(relayer)
+    paid = [wallet for wallet in (WALLET, NEW_WALLET) if await world.contest.reader.market.fetch_balance(wallet)]
+    assert paid == named == [NEW_WALLET if is_corrected else WALLET]

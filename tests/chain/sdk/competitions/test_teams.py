@@ -123,13 +123,13 @@ async def test_overtaken_command_reports_the_wallet_that_gets_the_prize(machines
     assert f"changed your wallet to 0x{later.hex()}" in machine.warnings
 
 
-async def test_refused_submission_says_that_its_wallet_stays_until_it_is_corrected(machines):
+async def test_refused_submission_says_that_the_old_wallet_stays_until_it_is_corrected(machines):
     machine, later = machines[0], b"\x88" * 20
     await machine.enter(0, GOOD, **PAY_TO)
     await release_with_real_check(machine.contest)
     with pytest.raises(Invalid, match="too late to register") as refused:
         await machine.enter(0, BEST, pay_to=later, must_encrypt=True)
-    assert f"can go to 0x{later.hex()}" in refused.value.__notes__[-1]
+    assert f"goes to 0x{PAY_TO['pay_to'].hex()}" in refused.value.__notes__[-1]
     corrected = b"\x99" * 20
     await machine.enter(0, GOOD, pay_to=corrected, must_encrypt=True)
     assert {"pay_to": corrected} in [notice.facts for notice in machine.notices]

@@ -38,6 +38,27 @@ KEY_WARNING: Final = (
 
 
 @dataclass(frozen=True)
+class WalletsInForce:
+    """The wallets that the chain and the relayers have for an account. There are several during a change."""
+
+    wallets: frozenset[Address] = frozenset()
+    is_complete: bool = False  # whether the chain and all relayers have reported theirs
+
+    @property
+    def confirmed(self) -> Address | None:
+        """The wallet that gets the prize, if that is certain."""
+        return next(iter(self.wallets)) if self.is_complete and len(self.wallets) == 1 else None
+
+    def describe(self) -> str:
+        listed = " or ".join(map(format_address, sorted(self.wallets)))
+        if self.is_complete:
+            return f"As of now, a prize for any of your entries goes to {listed or 'your account'}."
+        if listed:
+            return f"A prize can go to {listed}, or to another wallet of yours at a relayer that did not report it."
+        return "The relayers did not report which wallet would get a prize."
+
+
+@dataclass(frozen=True)
 class PrizeWallet:
     """One account's wallet in one competition. Every method is safe to repeat."""
 
@@ -96,6 +117,23 @@ class PrizeWallet:
                 await self.confirm(may_pay=not preferences.is_free, should_wait=False)
         except ZarathustraError as error:
             self.notify(build_warning(f"Submit your entry again with --pay-to, because {error.message}."))
+
+    async def fetch_in_force(self) -> WalletsInForce:
+        """Ask the chain and the relayers where a prize would go now. The wallet saved here may have reached neither."""
+        reader, account = self.client.reader, self.client.address
+        try:
+            current = await self._fetch_current()
+            statuses, errors = await ask_relayers(
+                list_relayers(reader.network), lambda relayer: relayer.fetch_status(self.project_id, account)
+            )
+        except ZarathustraError:
+            return WalletsInForce()
+        wallets = {status.payee for status in statuses if status.payee}
+        if current.sequence:
+            wallets.add(current.address)
+        # A relayer of 0.4.0 reports that it has a wallet, but not which.
+        has_unnamed = any(status.withdrawal is not WithdrawalState.NONE and not status.payee for status in statuses)
+        return WalletsInForce(frozenset(wallets), is_complete=not (errors or has_unnamed))
 
     @property
     def _has_payees(self) -> bool:

@@ -1,7 +1,7 @@
 """Registers a model in a competition, for free or for gas, and puts it on the public leaderboard."""
 
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -51,9 +51,9 @@ CANNOT_ENCRYPT: Final = (
     "This competition or its relayers are from release 0.4.0, and take no encrypted entries. You must come back after "
     "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
 )
-KEPT_WALLET: Final = (
-    "This error does not undo --pay-to, so a prize for any of your entries can go to {wallet}. To change that, "
-    "resubmit the file of an entry that counts, with another wallet."
+CHANGE_WALLET: Final = "To set the wallet, resubmit the file of an entry that counts, with --pay-to."
+UNSENT_WALLET: Final = (
+    "Your new --pay-to is not confirmed. It stays saved on this machine, so a later command here may still send it."
 )
 
 
@@ -149,7 +149,7 @@ async def enter_competition(
     steps = _EntrySteps(client, tickets, project_id, competition, options, notify)
 
     await steps.validate_options()
-    with steps.explain_kept_wallet():
+    async with steps.explain_wallet_on_error():
         await steps.save_options(compute_cid(model))
         ticket = await steps.register(model)
         await steps.set_name()
@@ -210,15 +210,17 @@ class _EntrySteps:
         elif options.join_code:
             raise Invalid(Reason.BAD_ARGUMENT, f"project {self._project_id} is open to everybody, so leave out --join")
 
-    @contextmanager
-    def explain_kept_wallet(self) -> Iterator[None]:
-        """Add to an error that the named wallet stays. A relayer may have its signature, so it cannot be taken back."""
+    @asynccontextmanager
+    async def explain_wallet_on_error(self) -> AsyncIterator[None]:
+        """Add to an error where a prize would go, because the relayers may or may not have got the named wallet."""
         try:
             yield
         except ZarathustraError as error:
             payee = self._file.load().payee
             if payee is not None and payee.address == self._options.pay_to:
-                error.add_note(KEPT_WALLET.format(wallet=format_address(payee.address)))
+                in_force = await self._wallet.fetch_in_force()
+                advice = CHANGE_WALLET if in_force.confirmed == payee.address else f"{UNSENT_WALLET} {CHANGE_WALLET}"
+                error.add_note(f"{in_force.describe()} {advice}")
             raise
 
     async def save_options(self, cid: Cid) -> None:
@@ -290,16 +292,18 @@ class _EntrySteps:
             has_lender=has_lender,
             holders=holders,
             counts=bool(self._facts.get("counts", True)),
-            pay_to=self._check_wallet(preferences),
+            pay_to=await self._check_wallet(preferences),
         )
 
-    def _check_wallet(self, preferences: Preferences) -> Address | None:
+    async def _check_wallet(self, preferences: Preferences) -> Address | None:
         """Return the wallet that this submission named, or with a warning the one that a later command has named."""
         named, saved = self._options.pay_to, preferences.payee
-        if named is None or saved is None or saved.address == named or self._competition.phase.is_over:
+        if named is None or saved is None or self._competition.phase.is_over:
             return named
-        self._notify(build_warning(f"Another command has changed your wallet to {format_address(saved.address)}."))
-        return saved.address
+        wallet = (await self._wallet.fetch_in_force()).confirmed or saved.address
+        if wallet != named:
+            self._notify(build_warning(f"Another command has changed your wallet to {format_address(wallet)}."))
+        return wallet
 
     async def _prepare_upload(self, ticket: Ticket) -> bool:
         """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""

@@ -10,6 +10,7 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
 from zarathustra.converters.loading import summarize
+from zarathustra.converters.patched_methods import rebind_functions
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
@@ -19,12 +20,14 @@ SHARED_ELEMENTS: Final = 2**16  # smaller tensors are not worth sharing
 def copy_module(module: nn.Module) -> nn.Module:
     """Return a deep copy, even of a module that holds computed tensors, as `weight_norm` or a stored state does."""
     try:
-        shared = _share_frozen_weights(module)
+        copies = _share_frozen_weights(module)
         with _DetachingCopies():
-            return copy.deepcopy(module, shared)
+            copied = copy.deepcopy(module, copies)
+        rebind_functions(module, copies)
     except Exception as error:  # the user's attributes may raise anything
         why = f"the module cannot be copied: {summarize(error)}. Delete the attributes that `forward` does not need"
         raise Invalid(Reason.BAD_ARGUMENT, why) from error
+    return copied
 
 
 def _share_frozen_weights(module: nn.Module) -> dict[int, nn.Parameter]:

@@ -69,8 +69,21 @@ def sort_state(module: nn.Module, batch: Sequence[Tensor]) -> tuple[list[StateTe
         elif one.role != ATTRIBUTE or not ignored.issuperset(one.names):
             fixed.append(one)
     if not weights:
-        raise Invalid(Reason.BAD_ARGUMENT, "the module has no trainable parameters, so nobody could improve it")
+        raise Invalid(Reason.BAD_ARGUMENT, _explain_frozen(module))
     return weights, fixed
+
+
+def _explain_frozen(module: nn.Module) -> str:
+    why = "the module has no trainable parameters, so nobody could improve it"
+    packages = {type(layer).__module__.partition(".")[0] for layer in module.modules()}
+    if "peft" in packages:
+        return f"{why}. peft freezes an adapter that it loads: pass `is_trainable=True` to `PeftModel.from_pretrained`"
+    if not list(module.parameters()):
+        return why
+    return (
+        f"{why}. All of them are frozen, as they are after peft's `merge_and_unload`. Call `requires_grad_(True)` on "
+        "the layers that contributors may train, or add an adapter"
+    )
 
 
 def describe_tensors(module: nn.Module) -> list[StateTensor]:

@@ -35,7 +35,11 @@ def get_output(node: Node) -> Value:
 
 def is_anchor(node: Node) -> bool:
     """Return whether a node is the zero that `to_value` builds a constant from. Its source is only a formality."""
-    return node.op == "Lookup" and prod(node.shape) == 1 and not node.tensors["value"].any()
+    if node.op != "Lookup" or prod(node.shape) != 1:
+        return False
+    table = node.tensors["value"]
+    is_trainable = table.dtype == POSITION
+    return not is_trainable and not table.any()
 
 
 def read_constant(node: Node) -> Array | None:

@@ -24,7 +24,7 @@ from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.messages import RoundJob
 from zarathustra.sdk.continuous.signature import Signature
-from zarathustra.sdk.continuous.torch_model import Arguments, TorchModel, list_arrays
+from zarathustra.sdk.continuous.torch_model import USE_CALL, Arguments, TorchModel, list_arrays
 
 # Hands over the generator of a round, while all other sources of randomness are seeded as on an operator.
 SEEDED_CALL: Final = b"def evaluate(callback, rng):\n    return callback(rng)"
@@ -176,7 +176,7 @@ def observe_calls(evaluator: OwnFile, model: TorchModel) -> tuple[TorchModel, li
             calls.append(deepcopy(call))
         return model.run(call)
 
-    with evaluator.explaining_errors():
+    with _suggest_call(record), evaluator.explaining_errors():
         if evaluator.find_function("evaluate"):
             evaluator.run_seeded(bytes(16), lambda names, rng: names["evaluate"](record, rng))
         else:
@@ -185,6 +185,19 @@ def observe_calls(evaluator: OwnFile, model: TorchModel) -> tuple[TorchModel, li
     if not calls:
         raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
     return model, calls
+
+
+@contextmanager
+def _suggest_call(model: Callable[..., Any]) -> Iterator[None]:
+    """Mention `call=` if a call of `model` fails, or if the evaluator wants one of the module's other methods."""
+    try:
+        yield
+    except Invalid as error:
+        if (cause := error.__cause__) is not None and error.reason is Reason.EVALUATOR_ERROR:
+            is_inside = any(frame.f_code is model.__code__ for frame, _ in traceback.walk_tb(cause.__traceback__))
+            if is_inside or (isinstance(cause, AttributeError) and cause.obj is model):
+                error.message = f"{error.message.rstrip('.')}. {USE_CALL}"
+        raise
 
 
 def _choose_types(model: TorchModel, call: Arguments) -> TorchModel:

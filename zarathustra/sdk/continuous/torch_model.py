@@ -3,13 +3,15 @@
 import inspect
 from collections.abc import Callable, Mapping, Sequence
 from itertools import takewhile
-from typing import Any
+from types import MethodType
+from typing import Any, Final
 
 import numpy as np
 import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.modules.state import copy_for_evaluation, get_float_type
+from zarathustra.converters.patched_methods import view_as
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import to_array
@@ -17,6 +19,11 @@ from zarathustra.files.state_dicts import COMPILED
 from zarathustra.formats.architecture import MAX_INPUTS
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous.call_adapter import _Fields
+
+USE_CALL: Final = (
+    "To run another method, or to adapt the arguments, pass a method's name or a function as `call=`, such as "
+    "`call=lambda model, x: model.encode(x)`. The evaluator still calls `model(x)`"
+)
 
 Arguments = dict[str, Any]  # of one call, by the names of the parameters of `forward`
 Keys = tuple[str | int, ...]  # the path to an array in nested tuples and dictionaries
@@ -66,6 +73,9 @@ class TorchModel:
 def apply_call(module: nn.Module, call: Callable[..., Any] | str | None) -> nn.Module:
     """Return the module that the evaluator calls. `call` is a function of the module and its inputs, or a method."""
     if call is None:
+        lacks_forward = getattr(module.forward, "__func__", None) is nn.Module.forward
+        if lacks_forward and type(module).__call__ is nn.Module.__call__:
+            raise Invalid(Reason.EVALUATOR_ERROR, f"{type(module).__name__} has no `forward`. {USE_CALL}")
         return module
     module = getattr(module, COMPILED, module)
     function = getattr(module, call, None) if isinstance(call, str) else call
@@ -87,17 +97,14 @@ def replace_forward(module: nn.Module, function: Callable[..., Any]) -> nn.Modul
     own_class = type(module)
 
     def forward(self: nn.Module, /, *args: Any, **kwargs: Any) -> Any:
-        return function(_view_as(self, own_class), *args, **kwargs)
+        return function(view_as(self, own_class), *args, **kwargs)
 
     vars(forward)["__signature__"] = inspect.signature(function)
-    # Without `__call__`, the module's hooks would run around the function too.
-    return _view_as(module, type(own_class.__name__, (own_class,), {"forward": forward, "__call__": forward}))
-
-
-def _view_as(module: nn.Module, kind: type[nn.Module]) -> nn.Module:
-    view = object.__new__(kind)
-    object.__setattr__(view, "__dict__", vars(module))
-    return view
+    members = {
+        "forward": property(lambda self: MethodType(forward, self)),  # a property outranks a `forward` on the instance
+        "__call__": forward,  # or the module's hooks would run around the function too
+    }
+    return view_as(module, type(own_class.__name__, (own_class,), members))
 
 
 def map_arrays(value: Any, function: Callable[[Keys, Any], Any], path: Keys = ()) -> Any:

@@ -71,6 +71,7 @@ GATE_TESTS = {
 NIGHTLY_TESTS = {
     "slow-chain": ["chain"],
     "installed-client": ["chain/cli/test_installed_client.py"],
+    "last-release": ["conformance/sdk/test_last_release.py"],
     "slow-simnet": ["simnet"],
     "slow-converters": ["unit/converters"],
     "model-libraries": ["sandbox/sdk/continuous/test_libraries.py"],

@@ -7,6 +7,7 @@ from zipfile import ZipFile
 
 from tests.kit.paths import ROOT
 
+LAST_RELEASE = "1a8cd756"
 LAST_UNCAPPED = "1a8cd756"  # release 0.8.0
 TAG_0_8 = "0.8.0.dev0"  # of its image
 
@@ -20,7 +21,20 @@ def extract_release_0_8(folder: Path) -> Path:
 
 
 def extract_release(commit: str, folder: Path, *more_paths: str) -> Path:
-    command = ["git", "archive", "--format=zip", commit, "zarathustra", "services", "proto", *more_paths]
+    return extract_paths(commit, folder, "zarathustra", "services", "proto", *more_paths)
+
+
+def has_commit(commit: str) -> bool:
+    """Return whether git has a commit. A ZIP download and a shallow clone do not."""
+    command = ["git", "cat-file", "-e", commit]
+    try:
+        return subprocess.run(command, cwd=ROOT, check=False, capture_output=True).returncode == 0  # noqa: S603
+    except FileNotFoundError:
+        return False
+
+
+def extract_paths(commit: str, folder: Path, *paths: str) -> Path:
+    command = ["git", "archive", "--format=zip", commit, *paths]
     archive = subprocess.run(command, cwd=ROOT, check=True, capture_output=True).stdout  # noqa: S603
     with ZipFile(BytesIO(archive)) as files:
         files.extractall(folder)

@@ -1,0 +1,64 @@
+"""The last release's own tests run against today's code, so that a rewritten assertion cannot hide a break."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.kit.paths import ROOT
+from tests.kit.released_code import LAST_RELEASE, extract_paths, has_commit
+
+pytestmark = pytest.mark.slow
+
+API_TESTS = (
+    "accounts",
+    "document",
+    "feed",
+    "goal",
+    "leaderboards",
+    "prizes",
+    "projection",
+    "site",
+    "stream",
+    "updates",
+)
+SUITES = {
+    "cli": ["tests/unit/cli"],
+    "website": [
+        "tests/unit/services/portal",
+        *(f"tests/conformance/services/portal/test_{name}.py" for name in API_TESTS),
+    ],
+    "sdk": ["tests/unit/sdk"],
+}
+# The released tests that must fail today, each with the reason why no user's program breaks.
+EXCEPTIONS: dict[str, str] = {}
+FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", re.MULTILINE)
+
+
+@pytest.fixture(scope="module")
+def checkout(tmp_path_factory) -> Path:
+    """A folder with the last release's tests, and links to everything else in this checkout."""
+    if not has_commit(LAST_RELEASE):
+        pytest.skip(f"this copy lacks the git history with the last release, {LAST_RELEASE}")
+    folder = extract_paths(LAST_RELEASE, tmp_path_factory.mktemp("release"), "tests", "pyproject.toml")
+    for path in ROOT.iterdir():
+        if path.name != ".git" and not (folder / path.name).exists():
+            (folder / path.name).symlink_to(path)
+    return folder
+
+
+@pytest.mark.parametrize("suite", SUITES)
+def test_released_tests_pass_except_for_the_listed_ones(suite, checkout, tmp_path):
+    options = ["-q", "--tb=short", "--color=no", "--continue-on-collection-errors", "-p", "no:cacheprovider"]
+    command = [sys.executable, "-m", "pytest", *options, f"--basetemp={tmp_path}", *SUITES[suite]]
+    environment = os.environ | {"PYTHONPATH": str(checkout)}
+
+    run = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)  # noqa: S603
+
+    sys.stdout.write(run.stdout + run.stderr)
+    expected = {test for test in EXCEPTIONS if test.startswith(tuple(SUITES[suite]))}
+    assert set(FAILED_TEST.findall(run.stdout)) == expected
+    assert run.returncode == (pytest.ExitCode.TESTS_FAILED if expected else pytest.ExitCode.OK)

@@ -9,6 +9,7 @@ from typing import Any, Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES
+from zarathustra.formats.module_state import ADAPTERS_NOTE, read_list_note
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import read_metadata
 
@@ -30,7 +31,7 @@ FREE_SETTINGS: Final = (
         "fan_in_fan_out",
     ),
 )
-# How `save_pretrained` renames the tensors of a state dict, in this order.
+# How peft renames the tensors of its common adapters. Projects of 0.8.0 rely on this, because they record no layout.
 RENAMINGS: Final = (
     (r"^prompt_encoder\.default\.embedding\.weight$", "prompt_embeddings"),
     (r"(\.modules_to_save)?\.default\b", ""),
@@ -43,7 +44,26 @@ def describe_adapter(module: Any) -> bytes:
     configs = getattr(module, "peft_config", None)
     if not isinstance(configs, Mapping) or "default" not in configs:
         return b""
-    settings = configs["default"].to_dict() | {"inference_mode": False}
+    return _encode_config(configs["default"])
+
+
+def list_adapters(module: Any) -> list[bytes]:
+    """Return the settings of every adapter in a module or its parts, in an order that no wrapper changes."""
+    tables = {}  # a peft model shares its table with the model that it wraps
+    for _, part in sorted(module.named_modules()):
+        if isinstance(configs := getattr(part, "peft_config", None), Mapping):
+            tables[id(configs)] = configs
+    configs = [table[name] for table in tables.values() for name in sorted(table)]
+    return [_encode_config(config) for config in configs if hasattr(config, "to_dict")]
+
+
+def describe_first_adapter(module: Any) -> bytes:
+    """Return the `adapter_config.json` that a project publishes, or b"" if no part of the module has an adapter."""
+    return describe_adapter(module) or next(iter(list_adapters(module)), b"")
+
+
+def _encode_config(config: Any) -> bytes:
+    settings = config.to_dict() | {"inference_mode": False}
     if (name := settings.get(MODEL_NAME)) and (os.path.exists(name) or os.path.isabs(name)):
         settings[MODEL_NAME] = None
     return json.dumps(settings, default=_encode_setting, indent=1, sort_keys=True).encode()
@@ -66,15 +86,28 @@ def to_saved_name(name: str) -> str:
     return name
 
 
+def require_same_adapters(module: Any, base: bytes) -> None:
+    """Raise Invalid if an adapter in a module has other settings than the project's."""
+    require_same_settings(describe_adapter(module), base)
+    own, published = list_adapters(module), read_list_note(base, ADAPTERS_NOTE) or []
+    if len(own) == len(published):  # otherwise the tensors differ, or the module is from `load_module`
+        for config, wanted in zip(own, published, strict=True):
+            compare_settings(config, str(wanted).encode(errors="replace"))
+
+
+def read_settings(base: bytes) -> bytes:
+    """Return the `adapter_config.json` in a base, which has one if the whole module is a peft model."""
+    return read_metadata(base).get(ADAPTER_CONFIG, "").encode() if base else b""
+
+
 def require_same_settings(config: bytes, base: bytes) -> None:
     """Raise Invalid if an adapter has other settings than the one that a project's base records."""
-    if config and base:
-        compare_settings(config, read_metadata(base).get(ADAPTER_CONFIG, "").encode())
+    if config:
+        compare_settings(config, read_settings(base))
 
 
-def require_same_model(config: bytes, base: bytes) -> None:
+def require_same_model(config: bytes, published: bytes) -> None:
     """Raise Invalid if a saved adapter names another public model than the project's, whose shapes may be the same."""
-    published = read_metadata(base).get(ADAPTER_CONFIG, "").encode() if base else b""
     own, wanted = _find_public_name(config), _find_public_name(published)
     if own and wanted and own.split("/")[-1].lower() != wanted.split("/")[-1].lower():  # mirrors have other owners
         why = f"the adapter was trained on {own!a:.100}, but the project's base is {wanted!a:.100}"

@@ -18,6 +18,7 @@ COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
 MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
 ROUNDING: Final = 1e-5  # a computed buffer, such as a table of sines, differs between machines in its last bits
 OTHER_CLASS: Final = "Use the owner's class with the owner's arguments, or the module from `zarathustra.load_module`"
+MERGED: Final = "It has no adapter, as after `merge_and_unload`. Use the peft model with its adapter unmerged"
 TORCH_TABLES: Final = ("_parameters", "_buffers", "_modules", "_flat_weights")
 
 
@@ -55,7 +56,7 @@ def match_state(
 ) -> dict[str, Any]:
     """Like `match_names`, for a module that has no architecture yet."""
     saved = dict(_iter_tensors(checkpoint))
-    prefix = _find_prefix(saved, weights)
+    prefix = find_prefix(saved, weights)
     tensors = dict(_iter_tensors(attributes)) | saved
     found = {name.removeprefix(prefix): one for name, one in tensors.items() if name.startswith(prefix)}
     known = {name: one for one in weights + fixed for name in one.names}
@@ -69,7 +70,7 @@ def match_state(
     return found
 
 
-def _find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str:
+def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str:
     """Return the one prefix under which all weights are found."""
     prefixes = {name.removesuffix(end) for end in weights[0].names for name in names if name.endswith(f".{end}")}
     missing = {
@@ -80,7 +81,9 @@ def _find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> st
     if not complete:
         first, *others = min(missing.values(), key=len)
         more = f" and {len(others)} more" if others else ""
-        raise Invalid(Reason.BAD_SHAPE, f"the model lacks the project's weight `{first}`{more}. {OTHER_CLASS}")
+        lacks_adapter = "lora_" in first and not any("lora_" in name for name in names)
+        remedy = MERGED if lacks_adapter else OTHER_CLASS
+        raise Invalid(Reason.BAD_SHAPE, f"the model lacks the project's weight `{first}`{more}. {remedy}")
     if complete[0] and len(complete) > 1:
         places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)
         raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: save the one that you mean")

@@ -6,7 +6,6 @@ from a wrapper. A file that is already valid is returned unchanged.
 """
 
 import json
-import os
 import re
 import zipfile
 from collections import OrderedDict
@@ -24,7 +23,9 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import (
-    describe_adapter,
+    compare_settings,
+    read_settings,
+    require_same_adapters,
     require_same_model,
     require_same_settings,
     restore_adapter_names,
@@ -32,7 +33,18 @@ from zarathustra.files.adapters import (
 from zarathustra.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.files.checkpoints import restore_parameters
 from zarathustra.files.reading import describe_content, read_file
-from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, encode_state, list_attributes
+from zarathustra.files.saved_folders import (
+    SUBMIT_MODULE,
+    Layout,
+    SavedFile,
+    explain_unusable_folder,
+    find_weights_file,
+    locate_files,
+    read_layout,
+    report_other_adapters,
+    restore_names,
+)
+from zarathustra.files.state_dicts import COMPILED, MAX_DEPTH, OTHER_CLASS, encode_state, list_attributes
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import ADAPTER_CONFIG
@@ -44,12 +56,6 @@ from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.starter_kit.install_source import build_install_hint
 
-PRETRAINED_FILES: Final = (
-    "model.safetensors",
-    "model.safetensors.index.json",
-    "adapter_model.safetensors",
-    "adapter_model.bin",
-)
 MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
 ADVICE: Final = "save only the weights: torch.save(model.state_dict(), 'model.pt')"
@@ -98,13 +104,45 @@ def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes
     if not architecture.weights:
         return fit_parameters(encode_model(model), architecture)
     if isinstance(model, str | Path):
-        return _read_path(Path(model), partial(_decode_state, architecture, base))
+        return _encode_path(Path(model), architecture, base)
     if isinstance(model, Mapping):
         return encode_state(model, architecture, base, {})
     if not hasattr(type(model), "named_modules"):
         raise Invalid(Reason.BAD_SHAPE, f"found a {type(model).__name__}, expected a module, arrays by name or a path")
-    require_same_settings(describe_adapter(model), base)
+    require_same_adapters(model, base)
     return encode_state(model.state_dict(), architecture, base, list_attributes(model))
+
+
+def _encode_path(path: Path, architecture: Architecture, base: bytes) -> bytes:
+    """Convert a checkpoint, or the folder of `save_pretrained`, for an `architecture/4`."""
+    layout = read_layout(base) or []
+    files = locate_files(path, layout)
+    report_other_adapters(path, files or [find_weights_file(path)])
+    try:
+        if not files or all(file.is_state_dict for file in layout):
+            return _read_path(path, partial(_decode_state, architecture, base))
+        return encode_state(read_saved_files(files, layout, list(architecture.tensors)), architecture, base, {})
+    except Invalid as error:
+        if files and (problem := explain_unusable_folder(architecture, base)):
+            raise Invalid(error.reason, f"{problem}. {SUBMIT_MODULE}", path=path) from error
+        if error.message.endswith(OTHER_CLASS) and find_weights_file(path) != path:
+            why = f"{error.message}. If you did, `save_pretrained` has renamed or left out tensors. {SUBMIT_MODULE}"
+            raise Invalid(error.reason, why, **error.details) from error
+        raise
+
+
+def read_saved_files(paths: Sequence[Path], layout: Layout, names: Sequence[str]) -> dict[str, Any]:
+    """Read the files of a saved module whose weights have these names. Raises Invalid for other adapter settings."""
+    files = [_read_path(path, partial(_decode_saved_file, file)) for path, file in zip(paths, layout, strict=True)]
+    return restore_adapter_names(restore_names(files, layout), names)  # the owner may have had another version of peft
+
+
+def _decode_saved_file(file: SavedFile, content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
+    if file.adapter:
+        config = _read_adapter_config(read_part)
+        compare_settings(config, file.adapter.encode())
+        require_same_model(config, file.adapter.encode())
+    return _read_tensors(content, read_part)
 
 
 def _decode_state(architecture: Architecture, base: bytes, content: bytes, read_part: ReadPart) -> bytes:
@@ -114,7 +152,7 @@ def _decode_state(architecture: Architecture, base: bytes, content: bytes, read_
         return content
     found, adapter_config = _decode_checkpoint(list(architecture.tensors), content, read_part)
     require_same_settings(adapter_config, base)
-    require_same_model(adapter_config, base)
+    require_same_model(adapter_config, read_settings(base))
     return encode_state(found, architecture, base, {})
 
 
@@ -131,9 +169,13 @@ def _decode_checkpoint(names: Sequence[str], content: bytes, read_part: ReadPart
     adapter = restore_adapter_names(found, names)
     if adapter.keys() == found.keys():
         return found, b""
+    return adapter, _read_adapter_config(read_part)
+
+
+def _read_adapter_config(read_part: ReadPart) -> bytes:
     with suppress(Invalid):
         if config := read_part(ADAPTER_CONFIG):
-            return adapter, config
+            return config
     why = f"this is a peft adapter without its {ADAPTER_CONFIG}, so its settings cannot be checked"
     raise Invalid(Reason.BAD_SHAPE, f"{why}. Pass the folder that `save_pretrained` wrote")
 
@@ -146,8 +188,7 @@ def read_base(path: Path, architecture: bytes) -> bytes:
 
 
 def _read_path(path: Path, decode: Callable[[bytes, ReadPart], T]) -> T:
-    if os.path.isdir(path):  # unlike Path.is_dir, it raises nothing
-        path = next((path / name for name in PRETRAINED_FILES if os.path.exists(path / name)), path)
+    path = find_weights_file(path)
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     try:
         return decode(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))

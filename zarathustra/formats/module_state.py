@@ -1,7 +1,9 @@
 """The parts of `architecture/4` that describe the owner's torch module: its tensors, inputs and outputs."""
 
+import json
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from math import prod
 from typing import Final
@@ -12,12 +14,17 @@ from zarathustra.formats.nodes import parse_count
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.operations import MAX_RANK
 from zarathustra.formats.strict_json import expect_list, expect_object, validate_keys
+from zarathustra.formats.tensor_file import read_metadata
 
 ROLES: Final = ("parameter", "buffer", "attribute")  # an attribute is any tensor that a state dict lacks
 PARAMETER, BUFFER, ATTRIBUTE = ROLES
 BATCH_DTYPES: Final = ("float32", "int64", "bool")
 FIXED_PREFIX: Final = "fixed:"  # of the fixed state in a base file; no node id has a colon
 CALL_NOTE: Final = "call"  # in a base's metadata: the graph is not simply the module's `forward` on its inputs
+# Further notes, each a JSON list: the settings of all adapters, the files of `save_pretrained`, and recorded calls.
+ADAPTERS_NOTE: Final = "adapters/1"
+LAYOUT_NOTE: Final = "layout/1"
+PROBES_NOTE: Final = "probes/1"
 COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter affects no output, so no file has it
 MAX_TENSORS: Final = 2048
 MAX_SIZE: Final = 2**28  # of one axis; the engine's limits bound the total
@@ -54,6 +61,14 @@ class BatchType:
 
     shape: Shape
     dtype: str = "float32"
+
+
+def read_list_note(base: bytes, name: str) -> list[object] | None:
+    """Return a note of a base, or None if it is missing or malformed. Operators accept any text under its name."""
+    with suppress(Invalid, KeyError, ValueError, RecursionError):
+        if isinstance(entries := json.loads(read_metadata(base)[name]), list):
+            return entries
+    return None
 
 
 def parse_state(weights: object, fixed: object) -> tuple[tuple[StateTensor, ...], tuple[StateTensor, ...]]:

@@ -136,7 +136,8 @@ and writes `{model}` next to itself. To write your own, use these calls in the f
 | `zarathustra.generate_data(".", 10_000)` | fresh training data from the sandbox, if the evaluator has `generate` |
 
 If the owner published them, `model.py` has that class, and `sample.safetensors` has some training data.
-If there is an `adapter_config.json`, you can also fine-tune with peft, and submit the folder of `save_pretrained`.
+If there is an `adapter_config.json`, you can also fine-tune with peft. You may submit the folder of `save_pretrained`
+if it has all weights.
 **Importing `model.py` or `evaluator.py` runs the owner's code outside the sandbox.** Read them first."""
 
 MODULE_COMPETITION_FOLDER: Final = """\
@@ -151,7 +152,8 @@ own, use these calls in the folder:
 | `zarathustra.load_champion(module, ".")` | loads the baseline into an instance of the host's class |
 
 `model.py` shows that class, and how the host calls it. **Importing it runs the host's code**, so read it first.
-If there is an `adapter_config.json`, you can also fine-tune with peft, and submit the folder of `save_pretrained`.
+If there is an `adapter_config.json`, you can also fine-tune with peft. You may submit the folder of `save_pretrained`
+if it has all weights.
 You may train on any other data too."""
 
 OWN_LOSS: Final = """

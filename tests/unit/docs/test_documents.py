@@ -51,6 +51,8 @@ EXAMPLES = frozenset(
         "model.safetensors",
         "base.safetensors",
         "frozen.safetensors",
+        "trained.safetensors",
+        "attributes.safetensors",
         "sample.safetensors",
         "champion.safetensors",
         "adapter_model.safetensors",

@@ -7,21 +7,23 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.graph.builder import Array
+from zarathustra.converters.modules.probes import fails_probes
 from zarathustra.converters.modules.state import require_initialized
 from zarathustra.converters.modules.verification import differs_from_project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.adapters import describe_adapter, require_same_settings
+from zarathustra.files.adapters import require_same_adapters
 from zarathustra.files.state_dicts import list_attributes, match_names, to_real_array
-from zarathustra.formats.architecture import ARCHITECTURE_4, parse_architecture
-from zarathustra.formats.module_state import CALL_NOTE
+from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture, parse_architecture
+from zarathustra.formats.module_state import CALL_NOTE, PROBES_NOTE, read_list_note
 from zarathustra.formats.parameters import iter_fixed_state, parse_trained
 from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.scoring.equivalent import restore_tensor
 
 OTHER_FUNCTION = (
     "the module has the project's tensors, but returns other outputs than the project's model on random inputs. "
-    "Check that its `forward`, its precision and its constructor's arguments are the owner's"
+    "Check that its `forward`, its precision and its constructor's arguments are the owner's. If it caches "
+    "results, pass an instance that has not run yet"
 )
 
 
@@ -29,21 +31,39 @@ def load_weights(module: nn.Module, architecture: bytes, weights: bytes, base: b
     """Load weights and the project's fixed state into an instance of the owner's class, or the equivalent module.
 
     Raises Invalid, and changes nothing, if a file is invalid or the module has other tensors. Warns if it has the
-    same tensors, but computes something else, provided that the project's model is simply its `forward`.
+    same tensors, but computes something else.
     """
     parsed = parse_architecture(architecture)
     if not parsed.weights:
         raise Invalid(Reason.BAD_FORMAT, f"the project is not an {ARCHITECTURE_4}: use `zarathustra.to_torch`")
     trained = parse_trained(parsed, weights)
     stored = {one: trained[one.name] for one in parsed.weights} | dict(iter_fixed_state(parsed, base))
-    require_same_settings(describe_adapter(module), base)
+    require_same_adapters(module, base)
     require_initialized(module)
     targets = match_names(module.state_dict(keep_vars=True), parsed, list_attributes(module))
     for one, values in stored.items():
         for name in targets.keys() & one.names:
             _overwrite(targets[name], restore_tensor(one, values).reshape(targets[name].shape))
-    if CALL_NOTE not in read_metadata(base) and differs_from_project(module, parsed, weights, base):
+    _drop_caches(module)
+    if _computes_other_function(module, parsed, weights, base):
         warnings.warn(OTHER_FUNCTION, stacklevel=3)
+
+
+def _drop_caches(module: nn.Module) -> None:
+    """Pass through training mode, in which layers drop what they have cached from the old weights."""
+    was_training, modes = module.training, [(part, part.training) for part in module.modules()]
+    module.train()
+    module.train(was_training)
+    for part, is_training in modes:
+        part.training = is_training
+
+
+def _computes_other_function(module: nn.Module, architecture: Architecture, weights: bytes, base: bytes) -> bool:
+    is_equivalent_module = isinstance(getattr(module, "architecture", None), Architecture)
+    if CALL_NOTE not in read_metadata(base):
+        return differs_from_project(module, architecture, weights, base)
+    probes = read_list_note(base, PROBES_NOTE) or []
+    return not is_equivalent_module and fails_probes(module, architecture.weights, probes)
 
 
 @torch.no_grad()

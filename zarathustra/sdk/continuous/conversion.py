@@ -1,6 +1,5 @@
 """Converts the owner's module as the evaluator calls it, and warns of weights that contributors cannot improve."""
 
-import json
 from contextlib import suppress
 from typing import Any
 
@@ -8,15 +7,13 @@ import numpy as np
 import torch
 from torch import nn
 
-from zarathustra.converters.modules import ConvertedModule, convert_module
+from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.state import require_initialized
 from zarathustra.converters.modules.storage import require_size
 from zarathustra.converters.modules.trainability import find_untrainable_weights, find_unused_weights, format_names
 from zarathustra.core.errors import Invalid
-from zarathustra.files.adapters import MODEL_NAME, describe_adapter
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.metadata import ADAPTER_CONFIG
-from zarathustra.formats.module_state import CALL_NOTE
+from zarathustra.sdk.continuous.client_notes import convert_with_notes, get_method_name
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.continuous.own_code import OwnFile, observe_calls, run_round
 from zarathustra.sdk.continuous.signature import Signature, find_signature
@@ -30,12 +27,8 @@ def convert_as_called(
     require_initialized(module)
     require_size(module)
     signature = find_signature(*observe_calls(file, TorchModel(apply_call(module, options.call), example)))
-    notes = {}
-    if options.call is not None or not signature.is_plain:
-        notes[CALL_NOTE] = "custom"
-    if adapter := describe_adapter(module):
-        notes[ADAPTER_CONFIG] = adapter.decode()
-    return signature, convert_module(signature.build_module(), signature.example, notes)
+    view, batches, method = signature.build_module(), signature.example, get_method_name(options.call)
+    return signature, convert_with_notes(view, batches, method=method, inputs=len(batches))
 
 
 def check_trainability(
@@ -72,14 +65,3 @@ def _is_read(path: Keys, signature: Signature, file: OwnFile, metric: str | None
         without = run_round(file, signature, bytes(16), metric, remove_output)
         return not np.array_equal(without.values, run_round(file, signature, bytes(16), metric).values)
     return True
-
-
-def check_adapter(module: nn.Module) -> list[str]:
-    """Warn if contributors could not rebuild a peft model from its published settings."""
-    if not hasattr(module, "peft_config"):
-        return []
-    if not (adapter := describe_adapter(module)):
-        return ['Contributors can submit the folder of `save_pretrained` only if your adapter has the name "default".']
-    if json.loads(adapter).get(MODEL_NAME):
-        return []
-    return [f"Your base model has no public name. Set {MODEL_NAME} in {ADAPTER_CONFIG}, so that contributors find it."]

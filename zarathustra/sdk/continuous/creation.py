@@ -9,7 +9,7 @@ import torch
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import LICENCE
-from zarathustra.files.adapters import describe_adapter
+from zarathustra.files.adapters import describe_first_adapter
 from zarathustra.formats import metadata
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.measures import WORK_PER_SECOND
@@ -20,7 +20,8 @@ from zarathustra.formats.work import compute_work
 from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
 from zarathustra.sdk.continuous.attached_data import attach_data
-from zarathustra.sdk.continuous.conversion import check_adapter, check_trainability, convert_as_called
+from zarathustra.sdk.continuous.client_notes import check_saving
+from zarathustra.sdk.continuous.conversion import check_trainability, convert_as_called
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.evaluator import prepare_evaluator, validate_evaluator
 from zarathustra.sdk.continuous.limits import Plan
@@ -82,7 +83,7 @@ async def create_project(
         *inherited.warnings,
         *prepared.warnings,
         *check_trainability(signature, converted, file, options.metric),
-        *check_adapter(module),
+        *check_saving(module, converted),
     ]
     del signature  # its float32 copy of a large model makes way for the operators' worker
 
@@ -97,7 +98,7 @@ async def create_project(
         ARCHITECTURE: converted.architecture,
         BASE: converted.base,
         DATA: file.data,
-        metadata.ADAPTER_CONFIG: describe_adapter(module),
+        metadata.ADAPTER_CONFIG: describe_first_adapter(module),
         INITIAL: converted.weights,
         PYTHON_EVALUATOR: prepared.source,
         metadata.MODEL_SOURCE: source,

@@ -16,15 +16,17 @@ from typing import Any, Final
 
 import torch
 
+from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.modules.state import describe_tensors, list_trainable, require_initialized
 from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import compare_settings, describe_adapter
+from zarathustra.files.saved_folders import find_weights_file, locate_files, report_other_adapters
 from zarathustra.files.state_dicts import match_state, read_tensor
 from zarathustra.files.user_files import read_text
-from zarathustra.files.weights import read_checkpoint
-from zarathustra.formats.module_state import ATTRIBUTE
+from zarathustra.files.weights import read_checkpoint, read_saved_files
+from zarathustra.formats.module_state import ATTRIBUTE, StateTensor
 from zarathustra.scoring.equivalent import restore_tensor
 from zarathustra.sdk.continuous.own_code import OwnFile
 
@@ -82,14 +84,28 @@ def _load_submission(module: torch.nn.Module, path: Path) -> None:
     saved, trainable = [one for one in describe_tensors(module) if one.role != ATTRIBUTE], list_trainable(module)
     if not (weights := tuple(one for one in saved if one.name in trainable)):
         raise Invalid(Reason.BAD_ARGUMENT, "the module has no trainable parameters")
-    checkpoint, adapter_config = read_checkpoint(path, trainable)
-    if adapter_config:
-        compare_settings(adapter_config, describe_adapter(module))
+    checkpoint, is_adapter = _read_submission(module, path, saved)
     found = match_state(checkpoint, weights, tuple(one for one in saved if one.name not in trainable), {})
     state = {one.name: restore_tensor(one, read_tensor(one, found)) for one in saved if found.keys() & one.names}
     module.load_state_dict(state, strict=False)
-    if not adapter_config and (missing := [one.name for one in saved if one.name not in state]):
+    if not is_adapter and (missing := [one.name for one in saved if one.name not in state]):
         warnings.warn(f"{path.name} lacks {format_names(missing)}, so the module keeps its own values", stacklevel=2)
+
+
+def _read_submission(module: torch.nn.Module, path: Path, state: list[StateTensor]) -> tuple[Mapping[str, Any], bool]:
+    """Return the tensors of a checkpoint or a saved folder, and whether they are only an adapter."""
+    # Frozen parameters are loaded too, so they must be told apart like weights.
+    tensors, trainable = module.state_dict(), list_trainable(module)
+    floats = [tensor for tensor in state if tensors[tensor.name].is_floating_point()]
+    layout = record_layout(module, floats, state) or []
+    files = locate_files(path, layout)
+    report_other_adapters(path, files or [find_weights_file(path)])
+    if files:
+        return read_saved_files(files, layout, trainable), any(file.adapter for file in layout)
+    checkpoint, adapter_config = read_checkpoint(path, trainable)
+    if adapter_config:
+        compare_settings(adapter_config, describe_adapter(module))
+    return checkpoint, bool(adapter_config)
 
 
 def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapping[str, object] | None = None) -> str:

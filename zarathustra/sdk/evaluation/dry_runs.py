@@ -26,6 +26,7 @@ from zarathustra.formats.gain_texts import describe_next_step, explain_miss
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.model_file import Usage, measure_usage
+from zarathustra.formats.module_state import ADAPTERS_NOTE
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_parameters_limit
 from zarathustra.formats.report import compute_scores
@@ -232,7 +233,7 @@ async def _try_against_champion(
 
 def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:
     warnings = [f"Submitting this model would lose your bond of {bond}."]
-    if trial.outcome is Outcome.WORSE and base and ADAPTER_CONFIG in read_metadata(base):
+    if trial.outcome is Outcome.WORSE and base and read_metadata(base).keys() & {ADAPTER_CONFIG, ADAPTERS_NOTE}:
         warnings.append(OTHER_FROZEN_WEIGHTS)
     return replace(trial, warnings=(*trial.warnings, *warnings))
 

@@ -39,8 +39,7 @@ def write_card(about: Metadata, measure: Measure, provenance: Provenance, model:
         "## Credits",
         *_describe_credits(measure, provenance),
         "## Use",
-        f"```python\n{model.code}\n```",
-        model.note,
+        *describe_use(model),
         *_describe_dataset(about.dataset),
         "## Licence",
         _escape(about.licence) or "The project names no licence.",
@@ -96,6 +95,16 @@ def _describe_score(measure: Measure, provenance: Provenance) -> Iterator[str]:
         "to check the score": f"`zarathustra verify {provenance.project_id} {provenance.index}`",
     }
     yield "\n".join(f"- {capitalize(label)}: {text}" for label, text in facts.items() if text)
+
+
+def describe_use(model: ModelFiles) -> Iterator[str]:
+    """Yield the ways to load a model. Code that needs nothing from the owner comes first, except for an adapter."""
+    own_library, onnx = (model.note, model.code), (model.onnx_note, model.onnx_code)
+    is_adapter = "trained.safetensors" in model.files
+    yield "`folder` is the path of your copy of this repository."
+    for note, code in (own_library, onnx) if is_adapter else (onnx, own_library):
+        if code:
+            yield f"{note}\n\n```python\n{code}\n```"
 
 
 def _describe_dataset(dataset: DatasetInfo) -> Iterator[str]:

@@ -1,8 +1,10 @@
 """Converts a champion to the files that its library loads, without torch or peft."""
 
 import json
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from importlib.resources import files as package_files
+from importlib.util import find_spec
 from typing import Final
 
 import numpy as np
@@ -11,16 +13,22 @@ from safetensors.numpy import save
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.adapters import HUB_NAME, MODEL_NAME, require_same_settings, to_saved_name
+from zarathustra.files.adapters import HUB_NAME, MODEL_NAME, read_settings, require_same_settings, to_saved_name
+from zarathustra.files.saved_folders import ADAPTER_FILE, explain_unusable_folder, read_layout
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
-from zarathustra.formats.module_state import ATTRIBUTE, StateTensor
-from zarathustra.formats.parameters import iter_fixed_state, parse_trained
+from zarathustra.formats.module_state import ATTRIBUTE, BatchType, StateTensor
+from zarathustra.formats.parameters import iter_fixed_state, parse_model, parse_trained
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.tensor_file import read_metadata
+from zarathustra.sdk.hub_export import usage
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING
+from zarathustra.starter_kit.install_source import build_install_hint
+from zarathustra.telemetry.user_warnings import warn_user
 
-FROZEN: Final = "frozen.safetensors"
+PROMPT_ENCODER: Final = "prompt_encoder."
+PEFT_PREFIX: Final = "base_model.model."
+
+State = Mapping[StateTensor, np.ndarray]
 
 
 @dataclass(frozen=True)
@@ -32,16 +40,27 @@ class ModelFiles:
     code: str
     note: str
     base_model: str = ""
+    onnx_code: str = ""
+    onnx_note: str = ""
 
 
 def convert_champion(artefacts: Artefacts) -> ModelFiles:
     """Return a peft adapter, a state dict for the owner's class, or else the project's own model files."""
     if not artefacts.spec.has_own_module:
         return _copy_graph(artefacts)
-    recorded = read_metadata(artefacts.base).get(ADAPTER_CONFIG, "") if artefacts.base else ""
-    if recorded:  # the owner may have added the base model's name to the published file
-        return _convert_adapter(artefacts, artefacts.attachments.get(ADAPTER_CONFIG) or recorded.encode())
-    return _convert_module(artefacts)
+    state, recorded = _read_state(artefacts), read_settings(artefacts.base)
+    saved = {tensor: values for tensor, values in state.items() if tensor.role != ATTRIBUTE}
+    if recorded and not _has_second_adapter(list(_by_name(saved))):
+        # The owner may have added the base model's name to the published file.
+        model = _convert_adapter(artefacts, saved, artefacts.attachments.get(ADAPTER_CONFIG) or recorded)
+    else:
+        model = _convert_module(artefacts, saved)
+    if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:
+        model = _add_attributes(model, attributes)
+    model = replace(model, code=f"{model.code}\nmodel.eval()")
+    # Anybody can rebuild a model of the Hub, and a graph that ends in the owner's loss cannot predict.
+    ends_in_loss = artefacts.spec.is_competition and artefacts.spec.measure.is_own_loss
+    return model if model.base_model or ends_in_loss else _add_onnx(model, artefacts)
 
 
 def _copy_graph(artefacts: Artefacts) -> ModelFiles:
@@ -59,56 +78,120 @@ def _copy_graph(artefacts: Artefacts) -> ModelFiles:
     )
 
 
-def _convert_adapter(artefacts: Artefacts, config: bytes) -> ModelFiles:
+def _has_second_adapter(names: list[str]) -> bool:
+    """Return whether a table of adapters has more than "default". A config does not say which of them are active."""
+    tables = tuple({f"{name.partition('.default')[0]}." for name in names if ".default." in f"{name}."})
+    return any(name.startswith(tables) and ".default" not in name for name in names)
+
+
+def _convert_adapter(artefacts: Artefacts, state: State, config: bytes) -> ModelFiles:
     require_same_settings(config, artefacts.base)
     settings = parse_object(config, max_bytes=LINKED_FILES[ADAPTER_CONFIG]) | {"inference_mode": True}
-    tensors = {to_saved_name(name): values for name, values in _read_trained(artefacts).items()}
-    frozen = {}
-    for tensor, values in iter_fixed_state(artefacts.spec.fixed_architecture, artefacts.base):
-        if tensor.role != ATTRIBUTE:
-            frozen[tensor.name] = _restore(tensor, values)
-        # peft renames only an adapter's own tensors, of which some may be frozen.
-        tensors |= {
-            to_saved_name(name): _restore(tensor, values) for name in tensor.names if to_saved_name(name) != name
-        }
+    trained = {tensor: state[tensor] for tensor in artefacts.spec.fixed_architecture.weights}
+    frozen = {tensor.name: values for tensor, values in state.items() if tensor not in trained}
+    files = {
+        "trained.safetensors": _encode(_by_name(trained)),
+        "frozen.safetensors": _encode(frozen),
+        ADAPTER_CONFIG: json.dumps(settings, indent=2).encode(),
+    }
+    build = _choose_constructor(state)
+    if adapter := _name_as_recorded(artefacts) or _name_by_convention(state, trained, build):
+        files[ADAPTER_FILE] = _encode(adapter)
     base_model = settings.get(MODEL_NAME)
     return ModelFiles(
-        {
-            "adapter_model.safetensors": _encode(tensors),
-            FROZEN: _encode(frozen),
-            ADAPTER_CONFIG: json.dumps(settings, indent=2).encode(),
-        },
-        library="peft",
-        code="model = peft.PeftModel.from_pretrained(base_model, folder)\n"
-        f'model.load_state_dict(safetensors.torch.load_file(f"{{folder}}/{FROZEN}"), strict=False)',
-        note=f"The score holds for the base weights in `{FROZEN}`. They can differ from the Hub's, for example if the "
-        "owner's model has a layer that the checkpoint lacks, so do not leave out the second line.",
+        files,
+        library="peft" if adapter else "pytorch",
+        code=usage.ADAPTER_CODE.format(build=build),
+        note=usage.ADAPTER_NOTE,
         base_model=base_model if isinstance(base_model, str) and HUB_NAME.fullmatch(base_model) else "",
     )
 
 
-def _convert_module(artefacts: Artefacts) -> ModelFiles:
-    architecture, tensors = artefacts.spec.fixed_architecture, _read_trained(artefacts)
-    for tensor, values in iter_fixed_state(architecture, artefacts.base):
-        if tensor.role != ATTRIBUTE:
-            tensors |= dict.fromkeys(tensor.names, _restore(tensor, values))
-    files, note = {"model.safetensors": _encode(tensors)}, "`model` is an instance of the owner's class."
+def _choose_constructor(state: State) -> str:
+    """Return the code that gives a base model an adapter with these tensors."""
+    if sum(tensor.name.startswith(PROMPT_ENCODER) for tensor in state) > 1:
+        return usage.WRAP_WITH_ENCODER
+    is_wrapped = any(tensor.name.startswith("base_model.") for tensor in state)
+    return usage.WRAP if is_wrapped else usage.INJECT
+
+
+def _name_as_recorded(artefacts: Artefacts) -> dict[str, np.ndarray]:
+    """Return the tensors that peft saved at creation, or {} unless those are the whole adapter."""
+    layout = read_layout(artefacts.base)
+    if not layout or layout[0].path != ADAPTER_FILE:
+        return {}
+    if explain_unusable_folder(artefacts.spec.fixed_architecture, artefacts.base):
+        return {}
+    tensors = _by_name(_read_state(artefacts))
+    return {saved: tensors[own] for saved, own in layout[0].names.items() if own in tensors}
+
+
+def _name_by_convention(state: State, trained: State, constructor: str) -> dict[str, np.ndarray]:
+    """Return the tensors of peft's file for a project without a usable layout."""
+    if constructor == usage.WRAP_WITH_ENCODER:  # that file has the encoder's output, which only peft can compute
+        return {}
+    prefix = PEFT_PREFIX if constructor == usage.INJECT else ""
+    # peft renames only an adapter's own tensors, of which some may be frozen.
+    own = {name: values for name, values in _by_name(state).items() if to_saved_name(name) != name}
+    return {prefix + to_saved_name(name): values for name, values in (_by_name(trained) | own).items()}
+
+
+def _convert_module(artefacts: Artefacts, state: State) -> ModelFiles:
+    files, note = {"model.safetensors": _encode(_by_name(state))}, usage.STATE_DICT_NOTE
     if source := artefacts.attachments.get(MODEL_SOURCE):
         files[MODEL_SOURCE] = source
-        note += f" Nobody has checked its source, `{MODEL_SOURCE}`, so read it before you import it."
-    if any(tensor.role == ATTRIBUTE for tensor in architecture.fixed):
-        note += (
-            " The class also has tensors outside its state dict. If it creates them at random, pull the project and"
-            " use `zarathustra.load_champion`, which restores them."
-        )
-    code = 'model.load_state_dict(safetensors.torch.load_file(f"{folder}/model.safetensors"))'
-    return ModelFiles(files, library="pytorch", code=code, note=note)
+        note += usage.SOURCE_NOTE
+    if config := artefacts.attachments.get(ADAPTER_CONFIG):
+        files[ADAPTER_CONFIG] = config
+    return ModelFiles(files, library="pytorch", code=usage.STATE_DICT_CODE, note=note)
 
 
-def _read_trained(artefacts: Artefacts) -> dict[str, np.ndarray]:
+def _add_attributes(model: ModelFiles, attributes: State) -> ModelFiles:
+    files = {
+        "attributes.safetensors": _encode(_by_name(attributes)),
+        "attributes.py": package_files(__package__).joinpath("attributes.py").read_bytes(),
+    }
+    return replace(model, files={**model.files, **files}, code=usage.ATTRIBUTES_CODE.format(code=model.code))
+
+
+def _add_onnx(model: ModelFiles, artefacts: Artefacts) -> ModelFiles:
+    """Add the scored graph for those who lack the owner's class. If that fails, the weights are still exported."""
+    consequence = "The folder gets no model.onnx, so its users need the owner's class"
+    if find_spec("onnx") is None:
+        warn_user(f"{consequence}. To add it: {build_install_hint('data')}")
+        return model
+    from zarathustra.kinds.export import export_network
+
     architecture = artefacts.spec.fixed_architecture
-    stored = parse_trained(architecture, artefacts.parameters)
-    return {name: _restore(tensor, stored[tensor.name]) for tensor in architecture.weights for name in tensor.names}
+    try:
+        graph = export_network(architecture, parse_model(architecture, artefacts.base, artefacts.parameters))
+    except Invalid as error:
+        warn_user(f"{consequence}: {error.message}")
+        return model
+    takes, returns = architecture.takes, architecture.returns
+    dtypes = json.dumps([batch.dtype for batch in takes])
+    return replace(
+        model,
+        files={**model.files, "model.onnx": graph},
+        onnx_code=usage.ONNX_CODE.format(dtypes=dtypes, selection="[0]" if len(returns) == 1 else ""),
+        onnx_note=usage.ONNX_NOTE.format(takes=_describe_batches(takes), returns=_describe_batches(returns)),
+    )
+
+
+def _describe_batches(batches: Iterable[BatchType]) -> str:
+    return " and ".join(f"`{batch.dtype}[{', '.join(['rows', *map(str, batch.shape)])}]`" for batch in batches)
+
+
+def _read_state(artefacts: Artefacts) -> State:
+    architecture = artefacts.spec.fixed_architecture
+    trained = parse_trained(architecture, artefacts.parameters)
+    stored = {tensor: trained[tensor.name] for tensor in architecture.weights}
+    stored |= dict(iter_fixed_state(architecture, artefacts.base))
+    return {tensor: _restore(tensor, values) for tensor, values in stored.items()}
+
+
+def _by_name(state: State) -> dict[str, np.ndarray]:
+    return {name: values for tensor, values in state.items() for name in tensor.names}
 
 
 def _restore(tensor: StateTensor, values: np.ndarray) -> np.ndarray:

@@ -26,6 +26,7 @@ from zarathustra.formats.strict_json import encode_document
 from zarathustra.sdk.competitions.creating.drafts import Draft, build_draft, set_gain_rule, write_draft
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
 from zarathustra.sdk.competitions.sealing import load_secrets
+from zarathustra.sdk.continuous.client_notes import check_saving, get_method_name
 from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION, SCORE_NAMES
 from zarathustra.sdk.module_competitions import scoring
 from zarathustra.sdk.module_competitions.description import (
@@ -133,7 +134,9 @@ def _convert_and_score(pipeline: Pipeline, rows: Rows, own: ModuleOptions, optio
             warnings.append(f"You stated no direction, so the lowest value wins: {CHOOSE_DIRECTION}.")
 
     options.progress("converting the module")
-    converted = convert_pipeline(pipeline, select_rows(rows.public, EXAMPLE), options.formats)
+    example = select_rows(rows.public, EXAMPLE)
+    converted = convert_pipeline(pipeline, example, options.formats, method=get_method_name(own.call))
+    warnings += check_saving(own.module, converted)
     architecture, notes = _choose_engine(converted.architecture, evaluator, hidden, options)
 
     options.progress("scoring it in torch")
@@ -154,6 +157,7 @@ def _convert_and_score(pipeline: Pipeline, rows: Rows, own: ModuleOptions, optio
     notes["score"] = f"{on_operators} on operators, and {spec.measure.format_value(in_torch)} in torch"
     if pipeline.loss is not None:
         notes["direction"] = "higher is better" if own.higher_is_better else "lower is better"
+        notes["export"] = "needs your class, because the graph ends in your loss. With a `metric`, it includes ONNX"
     return Parts(
         architecture=architecture,
         baseline=converted.weights,

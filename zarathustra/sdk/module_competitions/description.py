@@ -8,11 +8,10 @@ from typing import Any, Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
-from zarathustra.files.adapters import describe_adapter
+from zarathustra.files.adapters import describe_first_adapter
 from zarathustra.formats import metadata
 from zarathustra.formats.source_checks import check_secrets
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.sdk.continuous.conversion import check_adapter
 from zarathustra.sdk.continuous.model_source import find_source
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
@@ -67,10 +66,10 @@ def _find_model_name(module: Any) -> str:
 def build_attachments(own: ModuleOptions) -> tuple[dict[str, bytes], list[str]]:
     """Return the source of the module, `call` and `loss`, the settings of a peft adapter, and warnings about them."""
     source = (own.source or find_source(own.module, functions={"call": own.call, "loss": own.loss})).encode()
-    warnings = check_adapter(own.module)
+    warnings = []
     if len(source) > metadata.LINKED_FILES[metadata.MODEL_SOURCE]:
         source = b""
         warnings.append("The module's source is left out, because it is longer than 64 KiB.")
     warnings += check_secrets(metadata.MODEL_SOURCE, source)
-    files = {metadata.MODEL_SOURCE: source, metadata.ADAPTER_CONFIG: describe_adapter(own.module)}
+    files = {metadata.MODEL_SOURCE: source, metadata.ADAPTER_CONFIG: describe_first_adapter(own.module)}
     return {name: content for name, content in files.items() if content}, warnings

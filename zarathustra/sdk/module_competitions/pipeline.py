@@ -12,17 +12,15 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.loading import summarize
-from zarathustra.converters.modules import ConvertedModule, convert_module
+from zarathustra.converters.modules import ConvertedModule
 from zarathustra.converters.modules.state import get_float_type
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import TOKENIZE, Arrays, ArraySet
 from zarathustra.drafting.options import Options
-from zarathustra.files.adapters import describe_adapter
 from zarathustra.files.state_dicts import COMPILED
 from zarathustra.formats.architecture import ARCHITECTURE_4, ARCHITECTURE_5, MAX_INPUTS, MODULE_FORMATS
-from zarathustra.formats.metadata import ADAPTER_CONFIG
-from zarathustra.formats.module_state import CALL_NOTE
+from zarathustra.sdk.continuous.client_notes import convert_with_notes
 from zarathustra.sdk.continuous.torch_model import apply_call, replace_forward
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 
@@ -177,21 +175,19 @@ def _require_valid_columns(pipeline: Pipeline) -> None:
         )
 
 
-def convert_pipeline(pipeline: Pipeline, example: Arrays, formats: Sequence[str]) -> ConvertedModule:
+def convert_pipeline(pipeline: Pipeline, example: Arrays, formats: Sequence[str], *, method: str) -> ConvertedModule:
     """Trace the module with its loss, for a network with these formats. The graph's inputs get the columns' names."""
 
     def forward(module: nn.Module, *columns: Tensor) -> Tensor:
         return pipeline.run(module, dict(zip(pipeline.graph_inputs, columns, strict=True)))
 
-    notes = {CALL_NOTE: "custom"}
-    if adapter := describe_adapter(pipeline.module):
-        notes[ADAPTER_CONFIG] = adapter.decode()
     frozen = sum(weight.numel() for weight in pipeline.module.parameters() if not weight.requires_grad)
     has_only_older_format = ARCHITECTURE_4 in formats and ARCHITECTURE_5 not in formats
     allowed = MODULE_FORMATS if frozen < LARGE_BASE or has_only_older_format else (ARCHITECTURE_5,)
     batch = pipeline.to_batch(example)
     columns = tuple(batch[name] for name in pipeline.graph_inputs)
-    converted = convert_module(replace_forward(pipeline.module, forward), columns, notes, formats=allowed)
+    view = replace_forward(pipeline.module, forward)
+    converted = convert_with_notes(view, columns, method=method, inputs=len(pipeline.inputs), formats=allowed)
     return converted._replace(architecture=_rename_inputs(converted.architecture, pipeline.graph_inputs))
 
 

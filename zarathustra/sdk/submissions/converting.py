@@ -13,6 +13,7 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.files.weights import encode_model, encode_weights
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
@@ -94,8 +95,7 @@ async def _convert(
     if not isinstance(architecture, OpenArchitecture):
         _require_weights_only(model, content)
         if architecture.weights:
-            base = await _fetch_base(reader, project_id) if architecture.fixed else b""
-            return await asyncio.to_thread(encode_weights, model, architecture, base), None
+            return await _convert_state(reader, project_id, model, architecture), None
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
@@ -103,6 +103,16 @@ async def _convert(
             return await _convert_predictions(reader, artefacts, architecture, setup, model), None
         content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model)
     return content, measure_usage(architecture, content)
+
+
+async def _convert_state(reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture) -> bytes:
+    """Convert the weights of an owner's module. The base is large, so it is downloaded only if it is needed."""
+    base = await _fetch_base(reader, project_id) if architecture.fixed or _is_saved_by_library(model) else b""
+    return await asyncio.to_thread(encode_weights, model, architecture, base)
+
+
+def _is_saved_by_library(model: Any) -> bool:
+    return isinstance(model, str | Path) and (os.path.isdir(model) or any(Path(model).parent.glob("*config.json")))
 
 
 async def _convert_predictions(

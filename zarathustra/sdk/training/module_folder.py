@@ -51,7 +51,7 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     """Load a project's champion into an instance of the owner's class, and return it in evaluation mode.
 
     This also restores the fixed tensors, such as random buffers, which a submission must not change. It warns if
-    the module computes something else than the project's model, unless the owner used `call=` or keyword arguments.
+    the module computes something else than the project's model.
 
     Args:
         module: An instance of the class that the owner passed to `create_continuous` or `create_competition`.
@@ -66,7 +66,6 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     from zarathustra.converters.modules import load_weights  # needs the extra `torch`
 
     load_weights(module, *_read_model(folder))
-    module.train()  # layers drop what they have cached from the old weights
     module.eval()
     return module
 

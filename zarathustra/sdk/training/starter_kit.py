@@ -18,6 +18,7 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.dates import LAST_SECOND, format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId, Wei
+from zarathustra.files.saved_folders import SUBMIT_MODULE, explain_unusable_folder
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.cap_texts import describe_cap
@@ -66,6 +67,7 @@ CHOSEN_CHAMPION: Final = (
 COLLAPSED_CHAMPION: Final = (
     "\n**The champion has collapsed in later tests.** To start from a better model, pull with `--champion {index}`.\n"
 )
+UNUSABLE_FOLDER: Final = f"\n**The folder of `save_pretrained` does not hold this whole model.** {SUBMIT_MODULE}.\n"
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
@@ -94,6 +96,8 @@ async def pull_project(
         for warning in check_encoding(name, contents.get(name, b"").decode(errors="replace")):
             notify(build_warning(warning))
     contents |= kit
+    if BRIEF in contents:
+        contents[BRIEF] += describe_saving(spec, artefacts.base).encode()
     if BRIEF in contents and champion is not None:
         contents[BRIEF] += CHOSEN_CHAMPION.format(index=index).encode()
     if BRIEF in contents and review.has_collapsed:
@@ -102,6 +106,11 @@ async def pull_project(
     if not spec.is_competition:
         record_pull(folder, record, contents)
     return written
+
+
+def describe_saving(spec: ProjectSpec, base: bytes) -> str:
+    """Return the brief's warning if a saved folder cannot be submitted, or else ""."""
+    return UNUSABLE_FOLDER if spec.has_own_module and explain_unusable_folder(spec.fixed_architecture, base) else ""
 
 
 def _write_new_folder(folder: Path, contents: dict[str, bytes]) -> list[Path]:

@@ -1,0 +1,183 @@
+"""With the notes in a base, clients read saved folders, check inner adapters, and notice another class."""
+
+import json
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import torch
+from safetensors.torch import save_file
+from torch import nn
+
+from tests.kit.round_trips.models import Renaming, build_layers
+from zarathustra import Invalid, to_torch
+from zarathustra.converters.modules import load_weights
+from zarathustra.files.adapters import describe_adapter, describe_first_adapter
+from zarathustra.files.saved_folders import read_layout
+from zarathustra.files.weights import encode_weights
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.module_state import ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE
+from zarathustra.formats.tensor_file import add_metadata, read_metadata
+from zarathustra.sdk.continuous.client_notes import check_saving, convert_with_notes, get_method_name
+from zarathustra.sdk.continuous.model_source import build_module
+from zarathustra.sdk.continuous.torch_model import apply_call
+from zarathustra.telemetry.user_warnings import print_warnings
+
+pytestmark = pytest.mark.filterwarnings("error:the module has")
+
+X = torch.linspace(-2, 2, 12).reshape(3, 4)
+
+
+class Adapter(nn.Linear):
+    def __init__(self, alpha):
+        super().__init__(4, 4, bias=False)
+        self.peft_config = {"default": SimpleNamespace(to_dict=lambda: {"lora_alpha": alpha})}
+
+    def save_pretrained(self, folder):
+        Path(folder).mkdir(exist_ok=True)
+        save_file({"lora": self.weight}, Path(folder, "adapter_model.safetensors"))
+        Path(folder, "adapter_config.json").write_bytes(describe_adapter(self))
+
+
+class Decoder(nn.Module):
+    def __init__(self, activation):
+        super().__init__()
+        self.body, self.activation = build_layers(middle=activation), activation
+
+    def forward(self, x, *, scale=1):
+        return {"logits": scale * self.body(x), "cache": object()}
+
+    def embed(self, x):
+        return self.activation()(self.body[0](x))
+
+
+class Caching(nn.Linear):
+    table = None
+
+    def train(self, mode=True):
+        self.table = None
+        return super().train(mode)
+
+    def forward(self, x):
+        if self.training or self.table is None:
+            self.table = 2 * self.weight
+        return x @ self.table
+
+
+@pytest.fixture(autouse=True)
+def _seed():
+    torch.manual_seed(0)
+
+
+def convert(module, call=None):
+    return convert_with_notes(apply_call(module, call), [X], method=get_method_name(call), inputs=1)
+
+
+def submit(files, model):
+    return encode_weights(model, parse_architecture(files.architecture), files.base)
+
+
+@pytest.mark.parametrize(
+    "call", [lambda m, x: m(x / 2, scale=3)["logits"][:, 0], lambda m, x: m.body(x).sum(1), "embed"]
+)
+def test_other_activation_is_noticed_behind_the_owners_call(call):
+    files = convert(Decoder(nn.SiLU), call)
+    champion = files._replace(weights=submit(files, Decoder(nn.SiLU)))
+
+    for same in (Decoder(nn.SiLU), nn.ModuleDict({"net": Decoder(nn.SiLU).double()}), to_torch(*files)):
+        load_weights(same, *champion)
+    with pytest.warns(UserWarning, match="returns other outputs"):
+        load_weights(Decoder(nn.GELU), *champion)
+
+
+def test_loading_drops_caches_and_keeps_the_mode():
+    owners, used = Caching(4, 4), Caching(4, 4).eval()
+    used(X)
+
+    load_weights(used, *convert(owners))
+
+    assert not used.training
+    assert torch.equal(used(X), owners(X))
+
+
+def test_settings_of_every_inner_adapter_are_checked():
+    files = convert(owners := nn.Sequential(Adapter(8), Adapter(16)))
+    other = nn.Sequential(Adapter(8), Adapter(8))
+
+    assert json.loads(describe_first_adapter(owners))["lora_alpha"] == 8
+    assert "adapter_config.json" not in read_metadata(files.base), "0.8.0 would export the whole module as an adapter"
+    assert submit(files, nn.Sequential(owners)) == files.weights
+    for step in (partial(submit, files, other), partial(load_weights, other, *files)):
+        with pytest.raises(Invalid, match="'lora_alpha': 8, but the project has 16"):
+            step()
+
+
+def test_folder_with_several_adapters_says_which_one_is_taken(tmp_path):
+    files, second, printed = convert(default := Adapter(8)), Adapter(8), []
+    second.save_pretrained(tmp_path / "second")
+    with pytest.raises(Invalid, match=r"only in subfolders.*second"):
+        submit(files, tmp_path)
+    default.save_pretrained(tmp_path)
+
+    with print_warnings(printed.append):
+        assert submit(files, tmp_path) == files.weights
+        assert submit(files, tmp_path / "second/adapter_model.safetensors") == submit(files, second)
+
+    (warning,) = printed
+    assert warning.startswith('Taking the adapter "default"')
+
+
+def test_saved_inner_adapter_with_other_settings_is_refused(tmp_path):
+    Adapter(4).save_pretrained(tmp_path)
+
+    with pytest.raises(Invalid, match="'lora_alpha': 4"):
+        submit(convert(nn.Sequential(Adapter(8))), tmp_path)
+
+
+def test_weight_that_is_transposed_under_its_own_name_is_refused(tmp_path):
+    class Transposing(nn.Linear):
+        def save_pretrained(self, folder):
+            save_file({"weight": self.weight.T.contiguous()}, Path(folder, "model.safetensors"))
+
+    files = convert(module := Transposing(4, 4, bias=False))
+    module.save_pretrained(tmp_path)
+
+    assert "converts this model's weight `weight`" in check_saving(module, files)[0]
+    with pytest.raises(Invalid, match="Submit the module itself"):
+        submit(files, tmp_path)
+
+
+def test_module_that_fails_to_save_is_published_with_a_warning():
+    class Failing(nn.Linear):
+        def save_pretrained(self, folder):
+            raise OSError("no space left")
+
+    assert "submit the module itself" in check_saving(module := Failing(4, 4), convert(module))[0]
+
+
+def test_owner_can_start_from_a_saved_folder(tmp_path):
+    (trained := build_layers(Renaming)).save_pretrained(tmp_path)
+    (tmp_path / "own.py").write_text("from tests.kit.round_trips.models import *")
+
+    module, _ = build_module(f"{tmp_path}/own.py:build_layers(Renaming)", tmp_path)
+
+    assert torch.equal(module(X), trained(X))
+
+
+@pytest.mark.parametrize("text", ["", "{}", "[1]", '[{"path": "../model.safetensors", "names": {}, "adapter": ""}]'])
+def test_malformed_notes_are_ignored(text):
+    files = convert(Decoder(nn.SiLU), "embed")
+    base = add_metadata(files.base, dict.fromkeys([ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE], text))
+
+    assert read_layout(base) is None
+    load_weights(Decoder(nn.SiLU), *files._replace(base=base))
+
+
+def test_probe_cannot_pass_a_path_to_a_method(tmp_path):
+    files = convert(Adapter(8), lambda m, x: m(x))
+    probe = {"layer": "", "method": "save_pretrained", "arguments": [[str(tmp_path)], {"items": {}}], "outputs": {}}
+
+    load_weights(Adapter(8), *files._replace(base=add_metadata(files.base, {PROBES_NOTE: json.dumps([probe])})))
+
+    assert not list(tmp_path.iterdir())

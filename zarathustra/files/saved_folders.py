@@ -1,0 +1,145 @@
+"""The layout of the folder that a model's `save_pretrained` writes: its weight files, and their names for our tensors.
+
+Creation saves the owner's model once, and records the layout in the base. Reading a folder then needs no library.
+"""
+
+import json
+import os
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.files.state_dicts import to_real_array
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.metadata import ADAPTER_CONFIG
+from zarathustra.formats.module_state import LAYOUT_NOTE, read_list_note
+from zarathustra.telemetry.user_warnings import warn_user
+
+ADAPTER_FILE: Final = "adapter_model.safetensors"
+PRETRAINED_FILES: Final = (
+    "model.safetensors",
+    "model.safetensors.index.json",
+    ADAPTER_FILE,
+    "adapter_model.bin",
+    "pytorch_model.bin",
+)
+INNER_PATH: Final = re.compile(r"(\w[\w .-]*/){0,4}\w[\w.-]*")  # the owner must not lead us out of a user's folder
+UNUSED: Final = ""  # stands for a tensor of the module that the project's model does not read
+SUBMIT_MODULE: Final = "Submit the module itself, or its state dict"
+
+
+@dataclass(frozen=True)
+class SavedFile:
+    """A weights file in a saved folder. `adapter` has the settings that must lie beside it, if peft wrote it.
+
+    `names` maps each of its tensors to the module's, or to None if the library computes it while saving.
+    """
+
+    path: str
+    names: Mapping[str, str | None]
+    adapter: str = ""
+
+    @property
+    def is_state_dict(self) -> bool:
+        return self.path == PRETRAINED_FILES[0] and all(saved == own for saved, own in self.names.items())
+
+
+Layout = Sequence[SavedFile]
+
+
+def encode_layout(layout: Layout) -> str:
+    return json.dumps([asdict(file) for file in layout], separators=(",", ":"), sort_keys=True)
+
+
+def read_layout(base: bytes) -> Layout | None:
+    """Return a project's layout. It has none if its module cannot save itself, or it was created before 0.9.0."""
+    entries = read_list_note(base, LAYOUT_NOTE)
+    if entries is None:
+        return None
+    files = [file for entry in entries if (file := _parse_file(entry))]
+    return files if len(files) == len(entries) else None
+
+
+def _parse_file(entry: object) -> SavedFile | None:
+    match entry:
+        case {"path": str(path), "names": dict(names), "adapter": str(adapter)}:
+            are_names = all(own is None or isinstance(own, str) for own in names.values())
+            if are_names and adapter.isascii() and INNER_PATH.fullmatch(path):
+                return SavedFile(path, names, adapter)
+    return None
+
+
+def explain_unusable_folder(architecture: Architecture, base: bytes) -> str:
+    """Return why a saved folder cannot be submitted to a project, or "" if nothing is known against it."""
+    layout = read_layout(base)
+    if layout is None:
+        return ""
+    if not layout:
+        return "`save_pretrained` writes no readable safetensors file for this model"
+    saved = {own for file in layout for own in file.names.values()}
+    if missing := [weight.name for weight in architecture.weights if saved.isdisjoint(weight.names)]:
+        more = f" and {len(missing) - 1} more" if missing[1:] else ""
+        return f"`save_pretrained` leaves out or converts this model's weight `{missing[0]}`{more}"
+    return "`save_pretrained` converts some of this model's tensors" if None in saved else ""
+
+
+def find_weights_file(path: Path) -> Path:
+    """Return the file with a usual name in a folder, or else the path itself."""
+    return next((path / name for name in PRETRAINED_FILES if os.path.exists(path / name)), path)
+
+
+def locate_files(path: Path, layout: Layout) -> list[Path]:
+    """Return the path of each of a layout's files, or [] unless `path` is such a folder or its only weights file."""
+    if len(layout) == 1 and os.path.isfile(path):
+        config = path.with_name(ADAPTER_CONFIG if layout[0].adapter else "config.json")
+        return [path] if path in _list_variants(path.parent / Path(layout[0].path).name) and config.exists() else []
+    located = []
+    for file in layout:
+        candidates = _list_variants(path / file.path)
+        if len(layout) == 1:  # only an adapter that is not named "default" gets a subfolder
+            candidates += _list_variants(path / Path(file.path).name)
+        located += [candidate for candidate in candidates if os.path.isfile(candidate)][:1]
+    # A state dict comes before an adapter in the same folder, as in a project without a layout.
+    state_dict = path / PRETRAINED_FILES[0]
+    has_other_model = os.path.isfile(state_dict) and state_dict not in located
+    return located if len(located) == len(layout) and not has_other_model else []
+
+
+def _list_variants(file: Path) -> list[Path]:
+    """Return the names that a safetensors file has by default, when it is sharded, and in torch's format."""
+    pickled = "pytorch_model.bin" if file.stem == "model" else f"{file.stem}.bin"
+    return [file, file.with_name(f"{file.name}.index.json"), file.with_name(pickled)]
+
+
+def report_other_adapters(folder: Path, taken: Sequence[Path]) -> None:
+    """Say which weights are taken from a folder that has further adapters. Raises Invalid if it has no default."""
+    if not os.path.isdir(folder):
+        return
+    adapters = [*folder.glob("adapter_model.*"), *sorted(folder.glob("*/adapter_model.*"))]
+    if not (others := [str(file) for file in adapters if file not in taken]):
+        return
+    if folder in taken:
+        raise Invalid(Reason.BAD_SHAPE, f"{folder} has adapters only in subfolders: pass one of {', '.join(others)}")
+    names = ['the adapter "default"' if file == folder / ADAPTER_FILE else str(file) for file in taken]
+    warn_user(f"Taking {' and '.join(names)} from {folder}. To take another one, pass its path: {', '.join(others)}")
+
+
+def restore_names(files: Sequence[Mapping[str, Any]], layout: Layout) -> dict[str, Any]:
+    """Return the tensors of a layout's files by the module's names. Unknown names stay as they are."""
+    restored: dict[str, Any] = {}
+    for tensors, file in zip(files, layout, strict=True):
+        for saved, tensor in tensors.items():
+            own = file.names.get(saved, saved)
+            if own is None:
+                raise Invalid(Reason.BAD_SHAPE, f"`{saved}` is computed by `save_pretrained`, and cannot be loaded")
+            if own in restored and not np.array_equal(to_real_array(restored[own]), to_real_array(tensor)):
+                raise Invalid(Reason.BAD_SHAPE, f"`{saved}` must equal {own!a:.200}, as it does in the project's model")
+            if own != UNUSED:
+                restored[own] = tensor
+    return restored

@@ -1,0 +1,48 @@
+"""The code that a model card shows, and the notes that explain it. No word of the owner's gets into either."""
+
+from typing import Final
+
+STATE_DICT_CODE: Final = """\
+from safetensors.torch import load_file
+
+model.load_state_dict(load_file(f"{folder}/model.safetensors"))"""
+STATE_DICT_NOTE: Final = "For PyTorch, `model` must be a new instance of the owner's class."
+SOURCE_NOTE: Final = " `model.py` describes it. Nobody has checked that file, so read it before you import it."
+
+# `PeftModel.from_pretrained` would skip tensors that it does not expect, and would keep the base's own weights.
+ADAPTER_CODE: Final = """\
+import peft
+from safetensors.torch import load_file
+
+config = peft.PeftConfig.from_pretrained(str(folder))
+{build}
+state = load_file(f"{{folder}}/frozen.safetensors") | load_file(f"{{folder}}/trained.safetensors")
+assert not model.load_state_dict(state, strict=False).unexpected_keys, "this is not the owner's base model\""""
+WRAP: Final = "model = peft.get_peft_model(base_model, config)"
+WRAP_WITH_ENCODER: Final = f"config.inference_mode = False  # otherwise peft leaves out the prompt's encoder\n{WRAP}"
+INJECT: Final = "model = peft.inject_adapter_in_model(config, base_model)"
+ADAPTER_NOTE: Final = (
+    "`base_model` must be the owner's model without its adapter, in float32. The score holds for the base weights in "
+    "`frozen.safetensors`. They can differ from the Hub's, for example if the checkpoint lacks a layer."
+)
+
+ATTRIBUTES_CODE: Final = """\
+import runpy
+
+{code}
+runpy.run_path(f"{{folder}}/attributes.py")["restore"](model, folder)  # the tensors that a state dict lacks"""
+
+ONNX_CODE: Final = """\
+import numpy
+import onnxruntime
+
+session = onnxruntime.InferenceSession(f"{{folder}}/model.onnx")
+
+
+def model(*batches):
+    names = [item.name for item in session.get_inputs()]
+    arrays = map(numpy.asarray, batches, {dtypes})
+    return session.run(None, dict(zip(names, arrays))){selection}"""
+ONNX_NOTE: Final = (
+    "`model.onnx` is the function that was scored, and needs no class. It takes {takes}, and returns {returns}."
+)

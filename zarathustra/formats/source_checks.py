@@ -7,23 +7,34 @@ from typing import Final
 
 # The website checks the text that it shows, in which a form feed is escaped.
 _CODING: Final = re.compile(r"(?:[ \t\f]|\\x0c)*#.*?coding[:=][ \t]*([-\w.]+)", re.ASCII)  # PEP 263
+
 _KEYWORD: Final = r"(?:pass(?:word|wd|phrase)|pwd|secret|credentials?|mnemonic|(?:api|access|private|secret)[ _-]?key)"
 _ASSIGNMENT: Final = r"""["']?\]?(?:: ?str)?\s{0,9}(?:[:=,(]|\sis\s)\s{0,9}"""
-_RANDOM_WORD: Final = r"(?=[\w+/-]{0,99}\d)(?=[\w+/-]{0,99}[a-z])[\w+/-]{16}"
-_SECRETS: Final = tuple(
-    re.compile(pattern, re.IGNORECASE)
-    for pattern in (
-        rf"""{_KEYWORD}{_ASSIGNMENT}[rb]?["'][^"']{{4}}""",
-        rf"^[^#]*#.*{_KEYWORD}\s?(?:[:=]\s?\S{{4}}|is \S{{0,99}}\d)",
-        # In machine learning, most keys and tokens are harmless, so the value must look random too.
-        rf"""(?:key|token|auth){_ASSIGNMENT}[rb]?["']{_RANDOM_WORD}""",
-        rf"^[^#]*#.*(?:key|token|login)[\s:=]{{1,9}}{_RANDOM_WORD}",
-        rf"\b(?:bearer |sk-|[sr]k_live_|glpat-|github_pat_|xox[abps]-|zsecret1_){_RANDOM_WORD}",
-        r"(?-i:\b(?:(?:hf|gh[opsu])_[A-Za-z0-9]{30}|(?:AKIA|ASIA)[A-Z0-9]{16}|AIza[\w-]{35}|eyJ[\w-]{9,999}\.eyJ))",
-        r"(?<!revision=.)\b(?:0x)?(?=\d{0,31}[a-df])[0-9a-f]{32,128}\b",  # wallets' and trackers' keys
-        r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY",
-        r"://[^\s/:@]{0,99}:[^\s/@{$]{1,99}@",  # a URL with a password
-    )
+_RANDOM_WORD: Final = r"(?=[\w+/-]{0,99}\d)(?=[\w+/-]{0,99}[a-z])[\w+/-]{16}"  # long, with a digit and a letter
+_IN_COMMENT: Final = r"^[^#]*#.*"
+_OPENING_QUOTE: Final = r"""[rb]?["']"""
+
+_SECRET_PATTERNS: Final = {
+    "password in code": rf"""{_KEYWORD}{_ASSIGNMENT}{_OPENING_QUOTE}[^"']{{4}}""",
+    "password in a comment": rf"{_IN_COMMENT}{_KEYWORD}\s?(?:[:=]\s?\S{{4}}|is \S{{0,99}}\d)",
+    "password in a URL": r"://[^\s/:@]{0,99}:[^\s/@{$]{1,99}@",
+    # In machine learning, most keys and tokens are harmless, so the value must look random too.
+    "token in code": rf"(?:key|token|auth){_ASSIGNMENT}{_OPENING_QUOTE}{_RANDOM_WORD}",
+    "token in a comment": rf"{_IN_COMMENT}(?:key|token|login)[\s:=]{{1,9}}{_RANDOM_WORD}",
+    "prefixed token": rf"\b(?:bearer |sk-|[sr]k_live_|glpat-|github_pat_|xox[abps]-|zsecret1_){_RANDOM_WORD}",
+    # Wallets and experiment trackers have such keys. A model's pinned revision looks the same, but is public.
+    "hexadecimal key": r"(?<!revision=.)\b(?:0x)?(?=\d{0,31}[a-df])[0-9a-f]{32,128}\b",
+    "PEM private key": r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY",
+}
+_CASE_SENSITIVE_PATTERNS: Final = {
+    "Hugging Face or GitHub token": r"\b(?:hf|gh[opsu])_[A-Za-z0-9]{30}",
+    "AWS access key": r"\b(?:AKIA|ASIA)[A-Z0-9]{16}",
+    "Google API key": r"\bAIza[\w-]{35}",
+    "JSON Web Token": r"\beyJ[\w-]{9,999}\.eyJ",
+}
+_SECRETS: Final = (
+    *(re.compile(pattern, re.IGNORECASE) for pattern in _SECRET_PATTERNS.values()),
+    *(re.compile(pattern) for pattern in _CASE_SENSITIVE_PATTERNS.values()),
 )
 
 

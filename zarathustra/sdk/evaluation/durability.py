@@ -31,13 +31,24 @@ async def check_durability(score: Score, job: ScoringJob, seeds: Sequence[Seed],
 
 
 async def profile_round(score: Score, job: ScoringJob) -> Profile | None:
-    """Profile a job's first round. Returns None if the round fails. Without the sandbox, all times are 0."""
+    """Profile a job's first round. Returns None if the round fails. Without the sandbox, all times are 0.
+
+    An evaluator can send only its scores or an error message out of the sandbox. The wrapper therefore ends the job
+    with an error whose message is the profile, which also saves running the other rounds.
+    """
     wrapper = write_wrapper(is_sandboxed=score is not score_unsandboxed)
+    wrapped_job = replace(job, evaluator=job.evaluator + wrapper, skips_failed_rounds=False)
+    message = await _run_until_error(score, wrapped_job)
+    return parse_profile(message)
+
+
+async def _run_until_error(score: Score, job: ScoringJob) -> str:
+    """Run a job, and return the evaluator's error message, or "" if it has none."""
     try:
-        await score(replace(job, evaluator=job.evaluator + wrapper, skips_failed_rounds=False))
+        await score(job)
     except (Invalid, Retry) as error:
-        return parse_profile(str(error.details.get("detail")))
-    return None
+        return str(error.details.get("detail", ""))
+    return ""
 
 
 def list_warnings(profiles: Sequence[Profile], declared: PythonEvaluator, model_seconds: float = 0.0) -> list[str]:

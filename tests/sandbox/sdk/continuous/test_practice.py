@@ -95,7 +95,7 @@ def test_diverged_rows_leave_the_gradient_of_the_others_if_the_evaluator_handles
 
 
 def test_owners_generator_cannot_touch_files(folder):
-    with pytest.raises(zarathustra.ZarathustraError):
+    with pytest.raises(zarathustra.ZarathustraError, match="PermissionError"):
         zarathustra.generate_data(folder, 4)
     assert not (folder / "intruded").exists()
 

@@ -29,6 +29,7 @@ from services.relayer.retention import Retention
 from services.relayer.scoring import Scorer
 from services.relayer.subscriptions import SendMail, Subscriptions
 from services.relayer.takedown import TAKEN_DOWN, Takedowns
+from services.relayer.win_notes import WinNoteStore
 from services.relayer.withdrawals import Withdrawals
 from services.relayer.write_ups import WriteUps
 from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT
@@ -45,7 +46,8 @@ from zarathustra.system.http_client import HttpClient
 Step = Callable[[], Awaitable[None]]
 
 LOCAL_STEPS: Final = ("messages", "takedowns")  # these do not read the chain, so they wait for no round
-POLLS_BETWEEN: Final = {"gauges": 30, "announcements": 30, "retention": 30}  # these read the chain, but can wait
+# These read the chain, but can wait.
+POLLS_BETWEEN: Final = {"gauges": 30, "announcements": 30, "retention": 30, "win_notes": 30}
 
 
 class Relayer:
@@ -79,6 +81,7 @@ class Relayer:
         self.takedowns = Takedowns(context, self.leaderboards)
         self.names = DisplayNames(context, self.takedowns)
         self.write_ups = WriteUps(context, self.takedowns)
+        self.win_notes = WinNoteStore(context, self.takedowns)
         self.collection = EntryCollection(context, self.takedowns)
         retention = Retention(context)
         reminders = Reminders(context, self.models, self.rankings, self.subscriptions, self.withdrawals, retention)
@@ -92,6 +95,7 @@ class Relayer:
             "reminders": reminders.step,
             "retention": retention.step,
             "announcements": Announcements(context, self.subscriptions, self.takedowns).step,
+            "win_notes": self.win_notes.step,
             "messages": self.subscriptions.step,
             "takedowns": self.takedowns.step,
             "gauges": _Gauges(context, self.bonds).step,

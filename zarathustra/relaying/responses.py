@@ -23,6 +23,7 @@ class RelayerInfo:
     protocol: int = 1
     is_ready: bool = True  # False while its RPC node or evaluator fails, so that it could not claim a prize
     deadline_margin_seconds: int = 60  # it takes no entries this close to a deadline; 0.6.0 does not report it
+    noted_projects: tuple[ProjectId, ...] = ()  # continuous projects that it has notes for; 0.8.0 keeps none
 
     @property
     def deadline_margin(self) -> int:

@@ -15,6 +15,7 @@ from services.relayer.tables.notes import NoteTables
 from services.relayer.tables.replays import ReplayTables
 from services.relayer.tables.results import ResultTables
 from services.relayer.tables.subscriptions import SubscriptionTables
+from services.relayer.tables.win_notes import WinNoteTable
 from services.relayer.tables.withdrawals import WithdrawalTable
 
 
@@ -37,3 +38,4 @@ class Tables:
         self.results = ResultTables(database)
         self.subscriptions = SubscriptionTables(database)
         self.withdrawals = WithdrawalTable(database)
+        self.win_notes = WinNoteTable(database)

@@ -23,12 +23,15 @@ def find_status(error: ZarathustraError) -> int:
     """Return the exit status for an error."""
     if error.reason is Reason.STILL_RUNNING:
         return TIMED_OUT
-    is_transient = isinstance(error, Retry) and error.reason is not Reason.LOW_BALANCE
+    is_transient = isinstance(error, Retry) and error.reason not in (Reason.LOW_BALANCE, Reason.NO_SCIPY)
     return TRY_LATER if is_transient else FAILED
 
 
 def describe_error(error: ZarathustraError) -> str:
     """Format an error for the terminal, with any notes and the explanations of its reason code and contract revert."""
+    if error.details.get("error") == "NothingToWithdraw":  # routine, so the contract's call is of no interest
+        headline = f"zarathustra: {error.reason.code}: there is nothing to withdraw"
+        return "\n".join((headline, explain_revert(error), *getattr(error, "__notes__", ())))
     return "\n".join((f"zarathustra: {error}", *_list_explanations(error)))
 
 
@@ -45,6 +48,10 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
 def _list_explanations(error: ZarathustraError) -> list[str]:
     if _is_certificate_failure(error):
         return [UNTRUSTED_CERTIFICATE, *getattr(error, "__notes__", ())]
+    if error.reason is Reason.NO_SCIPY:
+        from zarathustra.starter_kit.install_source import build_install_hint  # slow to import
+
+        return [f"Install it: {build_install_hint('solvers')}", *getattr(error, "__notes__", ())]
     # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
     is_self_explaining = error.reason in (Reason.BAD_ARGUMENT, Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY)
     general = "" if is_self_explaining else error.reason.long

@@ -46,8 +46,8 @@ COMMANDS: Final[Mapping[str, Sections]] = {
     },
     "submission": {
         "Test and submit": "quote dry-run submit resume",
-        "Follow your submissions": "list show watch notify",
-        "Finish a competition": "choose deliver write-up refund",
+        "Follow your submissions": "list show watch notify write-up",
+        "Finish a competition": "choose deliver refund",
         "Handle a missing or wrong verdict": "extend dispute",
         "Let another account pay or reveal": "sign-entry pay-entry sign-reveal send-reveal",
     },
@@ -94,7 +94,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
     "submission submit": {
         "Checking the entry": "--fitted-on --force",
         "Entering a competition": "--pay-to --join --free --notify --leave-with-relayer",
-        "Leaderboards": "--name --note --hide-scores",
+        "Records and leaderboards": "--name --note --hide-scores",
         "Waiting for the outcome": "--wait --max-extensions",
         "Network and account": "--network --key-file --password-file --tickets",
     },

@@ -117,6 +117,12 @@ class Offer:
         return command
 
 
+def describe_wins_left(fewest: int, most: int) -> str:
+    """Say how many more wins a project can pay. `fewest` assumes the maximum reward for each."""
+    wins = "1 more win" if fewest == 1 else f"{fewest:,} more wins"
+    return wins if fewest == most else f"{wins} at the maximum reward, or up to {most:,} small ones"
+
+
 def build_successor_command(project_id: int, *, goal: float | None = None, reward: str = "") -> str:
     """Return the command that starts a new continuous project from this one's champion."""
     value = "VALUE" if goal is None else goal

@@ -7,6 +7,7 @@ A rejected evaluation leads back to `evaluating`, and an expired task to `queued
 of a settled submission. Operator messages add times, reasons, and attempts that got no verdict.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -255,3 +256,8 @@ def _find_attempt(fact: Fact | Message) -> tuple[TaskId, Attempt] | None:
 
 def _filter_by_type(seen: Iterable[Seen], kind: type[T]) -> list[tuple[T, Seen]]:
     return [(one.fact, one) for one in seen if isinstance(one.fact, kind)]
+
+
+def count_attempts_from_one(text: str) -> str:
+    """Reword a step's text for people. The contracts and JSON count attempts from 0."""
+    return re.sub(r"(?<=attempt )\d+", lambda number: str(int(number[0]) + 1), text)

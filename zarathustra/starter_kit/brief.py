@@ -10,11 +10,13 @@ from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, describe_counting
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.dates import format_blocks, format_date, format_duration
+from zarathustra.core.formatting.turns import PYTHON_WARNING
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats import entry_traits
 from zarathustra.formats.gain_texts import describe_deciding_batches, describe_pay
-from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
+from zarathustra.formats.measures import ONE, OWN_CODE, Ceilings, Measure, describe_test_data
 from zarathustra.formats.metadata import DatasetInfo
+from zarathustra.starter_kit.first_submission import choose_extras, explain_funding
 from zarathustra.starter_kit.free_entry import (
     CLASS_ACCOUNT,
     CLASS_RULES,
@@ -161,10 +163,6 @@ OWN_LOSS: Final = """
 The score is the mean of the host's own loss, which is in `model.py`. The result of `load_module` therefore takes the
 targets too, and returns that loss for each row. There is no live leaderboard, because you would need its labels."""
 MAX_SHOWN_CLASSES: Final = 20
-
-ADMISSION: Final = """\
-This network is private, so send the address to its administrator, who runs
-`zarathustra network admit FOLDER YOUR_ADDRESS`. That gives you play money for gas and for the bond of {bond}."""
 
 STEPS: Final = """\
 {folder}
@@ -315,6 +313,7 @@ class Brief:
     is_fixed_reward: bool = False
     dataset: DatasetInfo = field(default_factory=DatasetInfo)
     cap: str = field(default="", kw_only=True)  # the sentence on the cap of all rewards, if the project has one
+    chain_id: int = field(default=0, kw_only=True)
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -351,6 +350,8 @@ def write_brief(brief: Brief) -> bytes:
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
     needs_torch = brief.ceilings is not None or brief.has_own_module
     extra = "train" if is_table and not brief.guide else "torch" if needs_torch else "evaluation"
+    if not brief.is_competition:
+        extra = choose_extras(brief.measure, converts_torch=needs_torch)
     page = (PAGE if brief.is_class else PAGE + WITHDRAWAL).format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -467,8 +468,9 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         worse_tolerance=brief.worse_tolerance,
         fee=brief.fee,
     )
-    funds = ADMISSION if brief.is_private else "Send it {bond} for the bond, and a little ETH for gas."
-    account = ACCOUNT.format(source=brief.network_source, funds=funds.format(bond=brief.bond))
+    funds = f"Send it {brief.bond} for the bond, and a little ETH for gas.\n"
+    funds += explain_funding(brief.chain_id, is_private=brief.is_private)
+    account = ACCOUNT.format(source=brief.network_source, funds=funds)
     rules = RULES
     if brief.measure and brief.measure.goal is not None:
         pay = (
@@ -477,6 +479,8 @@ def _write_submission(brief: Brief) -> dict[str, str]:
             else f"{describe_pay(brief.measure)} {brief.cap}".strip()
         )
         rules += GOAL_RULES.format(batches=describe_deciding_batches(brief.rounds), pay=pay)
+    if brief.measure and brief.measure.kind == OWN_CODE:
+        rules += f"\n\n{PYTHON_WARNING}"
     return {"rules": rules, "account": account, "steps": steps}
 
 

@@ -31,6 +31,7 @@ from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.help_layout import SectionedGroup
 from zarathustra.cli.history_gaps import build_gap_warning
+from zarathustra.cli.json_fields import add_amounts
 from zarathustra.cli.reader.config import IS_PRIVATE, NETWORK_SOURCE, NetworkSource, private_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid
@@ -86,7 +87,7 @@ def show(network: Network, account: Account, token: str, as_json: bool) -> None:
         credit = owed.get(chosen, 0)
         document = {"address": address, "balance": balances[ETH], "credit": credit, "token": chosen.address}
         lists = {"balances": _list_amounts(balances), "credits": _list_amounts(owed), "withheld": withheld}
-        echo_command_result(document | lists, rows | _explain_withdrawal(network, owed), as_json=as_json)
+        echo_command_result(add_amounts(document | lists), rows | _explain_withdrawal(network, owed), as_json=as_json)
 
     read(network, fetch_and_print)
 
@@ -143,7 +144,8 @@ def withdraw_command(network: Network, account: Account, token: str, as_json: bo
             raise
         rows = {"withdrawn": chosen.format(amount)} | ({"to": format_address(to)} if to else {}) | others
         rows |= _describe_withheld(withheld, indent=max(map(len, rows)) + 2)
-        echo_command_result({"withdrawn": amount, "token": chosen.address, "withheld": withheld}, rows, as_json=as_json)
+        document = {"withdrawn": amount, "token": chosen.address, "withheld": withheld}
+        echo_command_result(add_amounts(document), rows, as_json=as_json)
 
     act(network, account.unlock(), withdraw_and_print)
 
@@ -159,7 +161,7 @@ def send(network: Network, account: Account, amount: str, as_json: bool, to: Add
         token, value = await resolve_amount(amount, network)
         await send_funds(client, token.address, value, to)
         rows = {"sent": token.format(value), "to": format_address(to)}
-        echo_command_result({"sent": value, "token": token.address, "to": to}, rows, as_json=as_json)
+        echo_command_result(add_amounts({"sent": value, "token": token.address, "to": to}), rows, as_json=as_json)
 
     act(network, account.unlock(), send_and_print)
 
@@ -270,7 +272,7 @@ def _read_secret(prompt: str = "Secret") -> str:
 )
 @signing_options
 def set_name(network: Network, account: Account, name: str, as_json: bool, members: str | None = None) -> None:
-    """Set the name that leaderboards show for your account. This is free, and an empty NAME removes it."""
+    """Set the name that records and leaderboards show for your account. This is free, and an empty NAME removes it."""
     names = None if members is None else [one.strip() for one in members.split(",") if one.strip()]
     act(network, account.unlock(), lambda client: set_display_name(client, name, members=names))
     rows = {"name": name or "none"} | ({} if names is None else {"members": ", ".join(names) or "none"})
@@ -288,7 +290,7 @@ def history(network: Network, account: Account, as_json: bool) -> None:
         on_gap = build_gap_warning("payments", as_json=as_json)
         payments = await search.find_payments(address, reader.deployment.deployed_at, on_gap=on_gap)
         if as_json:
-            echo_json([{"event": type(one.fact).__name__, **vars(one)} for one in payments])
+            echo_json(add_amounts([{"event": type(one.fact).__name__, **vars(one)} for one in payments]))
         else:
             echo_table(("UTC", "what", "amount", "transaction"), [await _describe(reader, one) for one in payments])
 

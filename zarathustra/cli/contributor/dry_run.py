@@ -9,6 +9,7 @@ import click
 from zarathustra.cli.context import ID, NEW_FILE, Steps, echo_command_result, json_option, network_option, wrap
 from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
 from zarathustra.cli.contributor.notices import print_engine_warning
+from zarathustra.cli.json_fields import add_amounts, describe_metric, to_proven_gain
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.cli.trust import trust_owner_option
@@ -77,6 +78,9 @@ def dry_run(
     else:
         document |= add_values(scores, trial.measure) if trial.measure and trial.outcome in SCORED else {}
         rows = describe_trial(trial, read(network, lambda reader: reader.tokens.fetch(trial.token)))
+    measure = trial.measure or UNKNOWN_MEASURE
+    gain = to_proven_gain(measure, trial.gain_lower_bound, trial.champion_score) if trial.outcome in SCORED else None
+    document = add_amounts({**document, **describe_metric(measure), "proven_gain": gain})
     rows |= {"score": model.check.describe()} if model.check else {}
     rows |= {"size": trial.usage.describe()} if trial.usage and model.usage else {}
     indent = max(map(len, rows)) + 2

@@ -28,16 +28,18 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.contributor.notices import print_engine_warning
+from zarathustra.cli.json_fields import add_amounts, describe_verdict
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import Token, format_cost, format_ether
 from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.offers import describe_wins_left
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project, SubmissionStatus
 from zarathustra.core.rewards import Ledger
-from zarathustra.core.timeline import Step
+from zarathustra.core.timeline import Step, count_attempts_from_one
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import describe_next_step, format_proven_gain
@@ -52,6 +54,8 @@ from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings
 from zarathustra.sdk.projects.listing import describe_progress
 from zarathustra.sdk.projects.quotes import EntryQuote, fetch_best_offer, quote_submission
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
+from zarathustra.sdk.projects.win_notes import Note, find_notes
+from zarathustra.sdk.submissions.full_queue import is_queue_full
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 
 SHOWN_HASH: Final = 8  # characters; --json prints the full hash
@@ -85,11 +89,13 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
     ahead = project.submission_count - project.head
     terms = {"max_reward": params.max_reward, "fee": params.fee, "min_gain": params.min_gain, "ahead": ahead}
     offer = {"reward": found.offer.reward, "obstacle": found.offer.obstacle}
-    won = f"up to {token.format(found.offer.reward)}; the project can pay up to {found.offer.winners} more winners"
+    wins_left = describe_wins_left(found.offer.winners_at_max_reward, found.offer.winners)
+    won = f"up to {token.format(found.offer.reward)}; the project can pay {wins_left}"
     if measure.goal is not None:
         won = describe_next_step(measure, project.champion_score, params, token, Ledger.of(project))
     cap = describe_cap(params, token)
     warnings = read(network, lambda reader: fetch_contributor_warnings(reader, ProjectId(project_id)))
+    is_full = read(network, lambda reader: is_queue_full(reader, ProjectId(project_id)))
     kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
     rows = {
         "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
@@ -98,12 +104,13 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
         **({"cap": cap} if cap else {}),
         "gain needed": format_signed_gain(measure, params.min_gain, project.champion_score),
-        "queue": f"{ahead} ahead",
+        "queue": f"full, with {ahead} ahead; `submit --wait` waits for a free slot" if is_full else f"{ahead} ahead",
         "your balance": format_ether(found.balance),
         **({"warning": " ".join(warnings)} if warnings else {}),
     }
     document = {"project_id": project_id, "bond": found.payment, "gas_cost": found.gas_cost, **terms, **offer}
-    echo_command_result({**document, "warnings": warnings}, rows, as_json=as_json)
+    document |= {"warnings": warnings, "is_queue_full": is_full, "balance": found.balance, "token": found.token}
+    echo_command_result(add_amounts(document), rows, as_json=as_json)
 
 
 async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_json: bool) -> None:
@@ -124,7 +131,8 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     numbers = {"bond": project.bond, "max_reward": project.max_reward, "min_gain": project.min_gain}
     document = {"project_id": project_id, **numbers, "competition": competition, "warnings": weak_rules}
     indent = max(map(len, rows)) + 2
-    echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
+    wrapped = {name: wrap(text, indent=indent) for name, text in rows.items()}
+    echo_command_result(add_amounts(document), wrapped, as_json=as_json)
     for rule in weak_rules:
         click.echo(wrap(f"warning: {rule}", indent=0), err=True)
 
@@ -135,16 +143,18 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
 @json_option
 @network_option
 def show(network: Network, project_id: int, index: int, as_json: bool) -> None:
-    """Show a submission's status, its timeline, and what its outcome means."""
+    """Show a submission's status, its timeline, what its outcome means, and a winner's note."""
     place = ProjectId(project_id), SubmissionIndex(index)
     progress = read(network, lambda reader: fetch_progress(reader, *place))
     if as_json:
-        _echo_progress_json(progress)
+        _echo_progress_json(network, progress)
         return
     _echo_progress(progress, role=read(network, lambda reader: _fetch_role(reader, progress)))
     if progress.submission.outcome is not Outcome.NONE:
         click.echo()
         _echo_outcome(network, progress)
+    if note := _find_note(network, progress):
+        click.echo(f"\n{note.describe()}")
 
 
 @click.command()
@@ -163,7 +173,7 @@ def watch(network: Network, project_id: int, index: int, timeout: float | None, 
 
     progress = read(network, follow_until_final)
     if as_json:
-        _echo_progress_json(progress)
+        _echo_progress_json(network, progress)
     else:
         _echo_outcome(network, progress)
 
@@ -185,7 +195,7 @@ async def follow_progress(
     try:
         return await follow(
             fetch,
-            describe=lambda progress: progress.status,
+            describe=lambda progress: count_attempts_from_one(progress.status),
             is_done=lambda progress: progress.submission.status is SubmissionStatus.FINAL,
             seconds=seconds,
             as_json=as_json,
@@ -198,15 +208,19 @@ async def follow_progress(
 def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_MEASURE) -> None:
     """Print a final submission's outcome, its scores if it has any, and what to do next."""
     final = progress.submission
+    is_scored_baseline = progress.index == BASELINE_INDEX and final.outcome in SCORED
+    steps.note(**_describe_result(progress, measure))
     steps.add("outcome", final.outcome.name, outcome=final.outcome)
-    if final.outcome in SCORED:
+    if is_scored_baseline:
+        steps.add("baseline", measure.format_score(final.challenger_score))
+    elif final.outcome in SCORED:
         steps.add("champion", measure.format_score(final.champion_score), champion_score=final.champion_score)
         steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
         label = "gain" if measure.is_plain_gain else "gain at least" if measure.goal is None else "proven gain"
         gain = format_signed_gain(measure, final.gain_lower_bound, final.champion_score)
         steps.add(label, gain, gain_lower_bound=final.gain_lower_bound)
     if progress.reward:
-        steps.add("reward", wrap(str(progress.reward), indent=16), reward=progress.reward)
+        steps.add("reward", wrap(str(progress.reward), indent=16), reward=add_amounts(progress.reward))
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
 
 
@@ -217,8 +231,23 @@ async def _fetch_role(reader: Reader, progress: Progress) -> str:
     return "entrant" if progress.is_claim or progress.kind is TaskKind.CHECK else "contributor"
 
 
-def _echo_progress_json(progress: Progress) -> None:
-    echo_json({**vars(progress), "status": progress.status, "explanation": progress.explanation})
+def _echo_progress_json(network: Network, progress: Progress) -> None:
+    measure = read(network, lambda reader: fetch_measure(reader, progress.project_id))
+    texts = {"status": progress.status, "explanation": progress.explanation, "note": _find_note(network, progress)}
+    echo_json(add_amounts({**vars(progress), **texts}) | _describe_result(progress, measure))
+
+
+def _describe_result(progress: Progress, measure: Measure) -> dict[str, object]:
+    reward = progress.reward
+    amount = str(reward.amount) if reward and reward.status != "returned" else None
+    return {**describe_verdict(progress.submission, measure), "reward_wei": amount}
+
+
+def _find_note(network: Network, progress: Progress) -> Note | None:
+    if progress.submission.outcome is not Outcome.IMPROVED or progress.is_claim:
+        return None
+    notes = read(network, lambda reader: find_notes(reader, progress.project_id, progress.index))
+    return notes[0] if notes else None
 
 
 def _echo_progress(progress: Progress, *, role: str) -> None:
@@ -226,7 +255,7 @@ def _echo_progress(progress: Progress, *, role: str) -> None:
     rows = {
         "submission": f"{progress.index} of project {progress.project_id}",
         role: "none: this is the check of the test set" if is_check else format_data(submission.contributor),
-        "status": progress.status,
+        "status": count_attempts_from_one(progress.status),
         "file": submission.parameters_cid or "hidden until the reveal",
     }
     echo_rows({**rows, "report": progress.report_cid} if progress.report_cid else rows)
@@ -242,7 +271,7 @@ def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, 
     if after is not None and after.since_ms is not None and step.since_ms is not None:
         took = str(timedelta(seconds=(after.since_ms - step.since_ms) // 1_000))
     actor, transaction = (format_data(one)[:SHOWN_HASH] if one else "" for one in (step.actor, step.transaction_hash))
-    return format_time(step.since_ms)[YEAR:], took, actor, transaction, step.text
+    return format_time(step.since_ms)[YEAR:], took, actor, transaction, count_attempts_from_one(step.text)
 
 
 def format_signed_gain(measure: Measure, gain: int, champion_score: int = 0) -> str:

@@ -54,7 +54,6 @@ def entry_options(command: F) -> F:
     @click.option("--join", "join_code", metavar="CODE", help="Your join code, for your first entry by invitation.")
     @payer_option
     @click.option("--name", help="The name that leaderboards show for your account.")
-    @click.option("--note", default="", help="A public line about this entry, which lists of entries show.")
     @click.option("--notify", "contact", metavar="ADDRESS", help="An e-mail address or a webhook URL for reminders.")
     @click.option("--hide-scores", "is_private", is_flag=True, help="Keep this entry's scores off the leaderboards.")
     @old_flag("--private", "is_private")
@@ -68,7 +67,7 @@ def entry_options(command: F) -> F:
     )
     @wraps(command)
     def with_entry(*arguments: Any, **options: Any) -> Any:
-        names = "is_free", "name", "contact", "is_private", "pay_to", "join_code", "note"
+        names = "is_free", "name", "contact", "is_private", "pay_to", "join_code"
         entry = EntryOptions(**{name: options.pop(name) for name in names}).encrypt_for(options.pop("wallet"))
         return command(*arguments, entry=entry, **options)
 

@@ -23,6 +23,7 @@ from zarathustra.cli.contributor.follow import format_signed_gain
 from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import GO_ON, tickets_option
 from zarathustra.cli.errors import describe_error, to_document
+from zarathustra.cli.json_fields import describe_verdict
 from zarathustra.cli.output import echo_plain
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
@@ -84,7 +85,9 @@ def list_command(
     lists = read(network, lambda reader: _fetch_lists(reader, address, chosen, local, entries))
     if as_json:
         stages = _build_documents(lists, positions)
-        echo_json([*entries, *unfinished, *stages, *({"error": to_document(failure)} for failure in failures)])
+        measures = read(network, lambda reader: _fetch_measures(reader, {entry.project_id for entry in entries}))
+        verdicts = [vars(entry) | describe_verdict(entry.submission, measures[entry.project_id]) for entry in entries]
+        echo_json([*verdicts, *unfinished, *stages, *({"error": to_document(failure)} for failure in failures)])
         return
     _echo_tables(network, entries, lists)
     for one in positions:

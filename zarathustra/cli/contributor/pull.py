@@ -27,7 +27,8 @@ def pull(network: Network, project_id: int, folder: Path | None, as_json: bool, 
     on predictions, and otherwise the script train.py. A project that was built from a table also has its public rows
     in train.csv and, if it has an open architecture, in train.parquet.
 
-    Pulling a continuous project into the same folder again updates the champion and the brief, and keeps your files.
+    A continuous project's winners may describe their methods in winners-notes.txt. Pulling it into the same folder
+    again updates the champion, the brief and those notes, and keeps your files.
     """
     chosen = folder or Path(f"project-{project_id}")
     notify = partial(print_notice, Steps(as_json=as_json))

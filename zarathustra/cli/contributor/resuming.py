@@ -30,6 +30,7 @@ from zarathustra.sdk.projects.scoring import fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.contributor import find_submission
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import Entered, Standing, fetch_standing, resume_submission
+from zarathustra.sdk.submissions.notes import NAME_HINT, send_saved_note
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -152,7 +153,7 @@ class Resumer:
                 entered = await resume_submission(client, self._tickets, run.path, run.ticket, tell, notify=notify)
             finally:
                 run.is_entered.set()
-            is_final = await follow_submission(client, entered, run.steps, wait, self._max_extensions)
+            is_final = await follow_submission(client, self._tickets, entered, run.steps, wait, self._max_extensions)
             entered.end(self._tickets, is_final=is_final)
 
     async def _finish_competition(self, client: Client, run: Run, wait: float | None) -> None:
@@ -210,7 +211,7 @@ def print_commit_progress(steps: Steps, path: Path, standing: Standing) -> None:
 
 
 async def follow_submission(
-    client: Client, entered: Entered, steps: Steps, wait: float | None, extensions: int | None
+    client: Client, tickets: TicketFolder, entered: Entered, steps: Steps, wait: float | None, extensions: int | None
 ) -> bool:
     """Print a submission's progress for up to `wait` seconds, and return whether it is final.
 
@@ -233,6 +234,10 @@ async def follow_submission(
     is_final = progress.submission.status is SubmissionStatus.FINAL
     if is_final:
         print_outcome(steps, progress, await fetch_measure(client.reader, project_id))
+        await send_saved_note(client, tickets, entered.ticket, index, notify)
+        if progress.reward and client.reader.network.relayers:
+            command = f"zarathustra submission write-up {project_id} FILE"
+            notify(Notice("share", f"`{command}` publishes your method, and {NAME_HINT}"))
     elif wait is None:
         steps.add("then run", f"zarathustra submission watch {project_id} {index}")
         if client.reader.deployment.get_release(project_id).protects_contributors:

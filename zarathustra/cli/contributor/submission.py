@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from math import inf
 from typing import Any
@@ -43,6 +43,7 @@ from zarathustra.cli.contributor.write_up import write_up
 from zarathustra.cli.errors import find_status
 from zarathustra.cli.first_steps import FirstStepsGroup
 from zarathustra.cli.help_layout import SectionedCommand
+from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.entrant.joining import confirm_student
@@ -107,6 +108,12 @@ for command in (
 @click.argument("project_id", type=ID)
 @model_argument
 @entry_options
+@click.option(
+    "--note",
+    default="",
+    help="Your method and a link to your code, which are published if you win. In a competition, a public line that "
+    "lists of entries show.",
+)
 @wait_option
 @extensions_option
 @json_option
@@ -121,6 +128,7 @@ def submit(
     parameters: ModelFile,
     entry: EntryOptions,
     as_json: bool,
+    note: str,
     **waiting: Any,
 ) -> None:
     """Submit ENTRY, a file or the folder of `save_pretrained`, to a project.
@@ -147,6 +155,8 @@ def submit(
     """
     steps, wait, max_extensions = Steps(as_json=as_json), waiting["wait"], waiting["max_extensions"]
     with _add_nothing_paid_note(steps):
+        if note and read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
+            entry = replace(entry, note=note)
         account = account or create_entrant(network, ProjectId(project_id), entry, steps)
         session = Session(network, account.unlock(), tickets, as_json)
         notify, is_explicit = partial(print_notice, steps), bool(entry.join_code) or is_account_explicit()
@@ -164,6 +174,7 @@ def submit(
                 steps.finish()
                 return
             entry.require_defaults(ProjectId(project_id))
+            steps.note(is_note_stored=False)
             tell = partial(print_commit_progress, steps)
             entered = await enter(
                 client,
@@ -175,8 +186,9 @@ def submit(
                 force=parameters.force,
                 queue_seconds=wait or 0,
                 confirm=confirm_always if as_json else confirm_if_interactive,
+                note=note,
             )
-            is_final = await follow_submission(client, entered, steps, wait, max_extensions)
+            is_final = await follow_submission(client, tickets, entered, steps, wait, max_extensions)
             steps.finish()
             entered.end(tickets, is_final=is_final)
 

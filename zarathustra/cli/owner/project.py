@@ -22,6 +22,7 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.first_steps import FirstStepsGroup
+from zarathustra.cli.json_fields import add_amounts, describe_metric
 from zarathustra.cli.lazy import LazyCommands
 from zarathustra.cli.output import WIDTH, echo_warning
 from zarathustra.cli.running import read
@@ -29,6 +30,7 @@ from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.dates import format_blocks, format_date
+from zarathustra.core.offers import describe_wins_left
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.rewards import Ledger
@@ -116,7 +118,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     if as_json:
         document = read(network, lambda reader: _fetch_document(reader, found))
         champions = {"earlier_champions": review.earlier, "fallback_champion": review.fallback}
-        echo_json(add_values({**document, **champions, "claims": claims, "luck": luck or None}, measure))
+        echo_json(add_amounts(add_values({**document, **champions, "claims": claims, "luck": luck or None}, measure)))
     elif found.competition:
         _show_competition(network, found, found.competition, measure, claims, luck)
     else:
@@ -140,12 +142,23 @@ async def _fetch_availability(reader: Reader, project_id: ProjectId, measure: "M
 
 
 async def _fetch_document(reader: Reader, found: Listing) -> dict[str, object]:
+    from zarathustra.sdk.competitions.score_values import to_value
+    from zarathustra.sdk.projects.quotes import estimate_remaining_reward
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
-    if found.competition:
-        return vars(found)
     measure = await fetch_measure(reader, found.project_id)
-    return vars(found) | (await _fetch_availability(reader, found.project_id, measure)).to_dict()
+    document = vars(found) | describe_metric(measure)
+    if found.competition:
+        prize = 0 if found.competition.phase.is_over else found.project.params.max_reward
+        return document | {"next_reward_wei": str(prize), "remaining_reward_wei": str(prize)}
+    availability = await _fetch_availability(reader, found.project_id, measure)
+    return {
+        **document,
+        **availability.to_dict(),
+        "champion_value": to_value(measure, _get_champion_score(found.project)),
+        "next_reward_wei": str(availability.offer.reward),
+        "remaining_reward_wei": str(estimate_remaining_reward(found.project, availability.offer, measure)),
+    }
 
 
 def _show_competition(
@@ -176,7 +189,7 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
         return await asyncio.gather(*(fetch(reader, found) for found in await list_projects(reader, limit=limit)))
 
     if as_json:
-        echo_json(read(network, partial(fetch_all, fetch=_fetch_document)))
+        echo_json(add_amounts(read(network, partial(fetch_all, fetch=_fetch_document))))
         return
     noted_rows = read(network, partial(fetch_all, fetch=_fetch_row))
     names, rows = ("id", "title", "status", "champion", "reward up to", "entries"), [row for row, _ in noted_rows]
@@ -310,7 +323,7 @@ async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure
         "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
         "reward": f"none now: {offer.obstacle}" if offer.obstacle else reward,
         **_describe_goal(found, measure, can_pay=not offer.obstacle),
-        **({"enough for": f"up to {offer.winners:,} more wins"} if offer.winners else {}),
+        **({"enough for": describe_wins_left(offer.winners_at_max_reward, offer.winners)} if offer.winners else {}),
         "gain needed": measure.format_gain(params.min_gain, _get_champion_score(project)),
         "rounds": str(params.rounds),
     }

@@ -9,7 +9,9 @@ from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.write_ups import fetch_write_up
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.updates import Update, fetch_updates, quote_lines
+from zarathustra.sdk.projects.win_notes import Note, find_notes
 
 
 @click.command()
@@ -17,14 +19,21 @@ from zarathustra.sdk.projects.updates import Update, fetch_updates, quote_lines
 @json_option
 @network_option
 def updates(network: Network, project_id: int, as_json: bool) -> None:
-    """Show a project's announcements and edits with their dates, and the winner's write-up."""
+    """Show a project's announcements and edits with their dates, and its winners' write-ups."""
     found, write_up = read(network, lambda reader: _fetch(reader, ProjectId(project_id)))
+    notes = read(network, lambda reader: _find_notes(reader, ProjectId(project_id)))
     if as_json:
-        echo_json({"updates": list(found), "write_up": write_up})
+        echo_json({"updates": list(found), "write_up": write_up, "notes": notes})
         return
     click.echo(repr(found))
     if write_up:
         click.echo(f"\nThe winner's write-up\n{quote_lines(write_up)}")
+    for note in notes or ():
+        click.echo(f"\n{note.describe()}")
+
+
+async def _find_notes(reader: Reader, project_id: ProjectId) -> list[Note] | None:
+    return [] if await is_in_competition(reader, project_id) else await find_notes(reader, project_id)
 
 
 async def _fetch(reader: Reader, project_id: ProjectId) -> tuple[list[Update], str | None]:

@@ -5,11 +5,11 @@ from types import MappingProxyType
 from typing import Final
 
 from zarathustra.core.competition import TaskKind
-from zarathustra.core.outcomes import Outcome
+from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
 
 _OVERTAKEN: Final = (
-    "The bond is lost, unless the champion changed after the commit: contracts 0.3.0 and later then keep only one fee."
+    "The bond is lost. But if the champion changed after the commit, all but the oldest projects keep only one fee."
 )
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
@@ -99,6 +99,18 @@ _CHECK_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
         Outcome.CANCELLED: f"No evaluation could start for months. {_ALL_BACK}",
     }
 )
+
+
+def explain_baseline(outcome: Outcome, reason: Reason | None) -> str:
+    """Explain the outcome of submission 0, which has no rival and no bond."""
+    if outcome is Outcome.NONE:
+        state = "Operators have not scored it yet."
+    elif outcome in SCORED:
+        state = "Operators scored it to open the project. It had no rival, so its outcome is neither a win nor a miss."
+    else:
+        state = "Operators could not score it, so the project did not open."
+    meaning = f"This is the baseline, the model that the project was published with. {state}"
+    return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"
 
 
 def explain_outcome(

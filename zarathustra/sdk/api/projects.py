@@ -45,7 +45,7 @@ from zarathustra.sdk.competitions.host.invitations import Invitation, invite
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
-from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_up
+from zarathustra.sdk.competitions.write_ups import fetch_winners_text, publish_write_up
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import wait_for_project_open
@@ -61,6 +61,7 @@ from zarathustra.sdk.publishing.announcements import link_forum, post_announceme
 from zarathustra.sdk.submissions.converting import convert_and_check, convert_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter
+from zarathustra.sdk.submissions.notes import send_saved_note
 from zarathustra.sdk.submissions.progress import log_reward
 from zarathustra.sdk.submissions.retrying import build_warning, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -231,7 +232,8 @@ class ProjectHandle:
             pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
                 any prize there. Later entries keep it. The result's `status` says whether you must come back.
             join: Your join code, for your first entry in a competition by invitation.
-            note: A public line of at most 200 characters, which `list_entries` and the website show with the entry.
+            note: In a continuous project, up to 20,000 bytes on your method and code, which are published if you win.
+                In a competition, a public line of at most 200 characters, which lists of entries show.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
@@ -242,7 +244,9 @@ class ProjectHandle:
                 if you have declined at the terminal.
         """
         trusting, wallet = (None if one is None else parse_recipient(one) for one in (leave_with_relayer, pay_to))
-        options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join, note=note)
+        options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join)
+        if note and self.competition.deadline:
+            options = replace(options, note=note)
         options = options.encrypt_for(wallet)
         content = self._convert_and_check(model, fitted_on, force=force)
         may_create = not self.network.has_key and free is not False
@@ -266,21 +270,23 @@ class ProjectHandle:
                 force=force,
                 queue_seconds=inf if wait else 0,
                 confirm=confirm_if_interactive,
+                note=note,
             )
             if wait:
                 await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
                 await log_reward(client.reader, self.project_id, entered.index)
+                await send_saved_note(client, tickets, entered.ticket, entered.index)
             entered.end(tickets, is_final=wait)
             return self.submission(entered.index)
 
         return self.network.act(submit_model)
 
-    def commit(self, model: Any, *, fitted_on: Any = None, force: bool = False) -> SubmissionHandle:
+    def commit(self, model: Any, *, fitted_on: Any = None, force: bool = False, note: str = "") -> SubmissionHandle:
         """Pay the bond and queue a model in a continuous project, and return at once without revealing it.
 
         **You must reveal the model when its turn comes, or you lose the bond.** Call `reveal` or `wait` on the result,
         or run `zarathustra submission resume`. Committing the same model again before that pays nothing.
-        `fitted_on` and `force` are as in `submit`.
+        `fitted_on`, `force` and `note` are as in `submit`.
 
         Raises:
             Invalid: The model is rejected, submissions are closed, or your balance is too low; or the project is a
@@ -292,7 +298,7 @@ class ProjectHandle:
             if await is_in_competition(client.reader, self.project_id):
                 raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the entry with `submit`")
             return await commit_model(
-                client, tickets, self.project_id, content, force=force, confirm=confirm_if_interactive
+                client, tickets, self.project_id, content, force=force, confirm=confirm_if_interactive, note=note
             )
 
         return self.submission(self.network.act(send_commit))
@@ -382,20 +388,26 @@ class ProjectHandle:
         """
         self.network.act(lambda client, _tickets: deliver_code(client, self.project_id, url))
 
-    def attach_write_up(self, text: str) -> None:
-        """Publish how you won the competition. This is free, and replaces your earlier write-up.
+    def attach_write_up(self, text: str, *, submission: int | None = None) -> None:
+        """Publish how you won, and where your code is. This is free, and replaces your earlier write-up.
 
         Args:
             text: Up to 20,000 bytes of plain text. "" removes the write-up.
+            submission: In a continuous project, the number of your win or pending submission. By default, the latest.
 
         Raises:
             Invalid: You are not the winner, or the text is too long or has control characters.
         """
-        self.network.act(lambda client, _tickets: attach_write_up(client, self.project_id, text))
+        self.network.act(lambda client, tickets: publish_write_up(client, tickets, self.project_id, text, submission))
 
-    def fetch_write_up(self) -> str:
-        """Download the winner's write-up, and verify its signature. Returns "" if there is none."""
-        return self.network.read(lambda reader: fetch_write_up(reader, self.project_id))
+    def fetch_write_up(self, *, submission: int | None = None) -> str:
+        """Download the winner's write-up, and verify its signature. Returns "" if there is none.
+
+        Args:
+            submission: In a continuous project, the number of a win. By default, the champion.
+        """
+        index = None if submission is None else self.submission(submission).index
+        return self.network.read(lambda reader: fetch_winners_text(reader, self.project_id, index))
 
     def announce(self, text: str) -> None:
         """Post an announcement, which the website shows and subscribed entrants receive. It costs one transaction.

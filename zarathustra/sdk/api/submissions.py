@@ -17,6 +17,7 @@ from zarathustra.sdk.network.polling import wait_for_outcome
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.extending import Extender, extend
 from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submission
+from zarathustra.sdk.submissions.notes import send_saved_note
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress, log_reward
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
@@ -95,6 +96,7 @@ class SubmissionHandle:
                 return (await wait_for_outcome(client.reader, self.project_id, self.index)).outcome
             final = await Extender(client, self.project_id, self.index, limit=max_extensions).wait_for_outcome()
             await log_reward(client.reader, self.project_id, self.index)
+            await send_saved_note(client, tickets, entered.ticket, self.index)
             entered.end(tickets, is_final=True)
             return final.outcome
 

@@ -1,4 +1,4 @@
-"""Writes a Hugging Face model card. The owner's text is untrusted, and never becomes Markdown, HTML or YAML."""
+"""Writes a Hugging Face model card. Users' texts are untrusted, and never become Markdown, HTML or YAML."""
 
 import json
 import re
@@ -8,6 +8,7 @@ from unicodedata import normalize
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.core.types import Address
 from zarathustra.formats.measures import Measure, describe_test_data
 from zarathustra.formats.metadata import DatasetInfo, Metadata, clean_text
 from zarathustra.sdk.hub_export.credits import Provenance
@@ -43,6 +44,7 @@ def write_card(about: Metadata, measure: Measure, provenance: Provenance, model:
         *_describe_dataset(about.dataset),
         "## Licence",
         _escape(about.licence) or "The project names no licence.",
+        *_describe_notes(provenance),
     ]
     return "\n\n".join(filter(None, blocks)) + "\n"
 
@@ -115,17 +117,33 @@ def _describe_dataset(dataset: DatasetInfo) -> Iterator[str]:
 
 
 def _describe_credits(measure: Measure, provenance: Provenance) -> Iterator[str]:
-    yield f"`{format_address(provenance.owner)}` published the project and its baseline."
+    yield f"{_name(provenance.owner, provenance)} published the project and its baseline."
     rows = []
     for index, winner in provenance.winners.items():
         change = measure.format_change(winner.champion_score, winner.challenger_score)
-        rows.append(f"| {index} | `{format_address(winner.contributor)}` | {_escape(change)} |")
+        rows.append(f"| {index} | {_name(winner.contributor, provenance)} | {_escape(change)} |")
     if rows:
         yield "\n".join(["| submission | contributor | improvement |", "| --- | --- | --- |", *rows])
     for earlier in provenance.predecessors:
-        origin = f"Its owner says that it continues project {earlier.project_id} of `{format_address(earlier.owner)}`"
-        names = ", ".join(f"`{format_address(address)}`" for address in earlier.contributors)
+        origin = f"Its owner says that it continues project {earlier.project_id} of {_name(earlier.owner, provenance)}"
+        names = ", ".join(_name(address, provenance) for address in earlier.contributors)
         yield f"{origin}, which was improved by {names}." if names else f"{origin}."
+
+
+def _describe_notes(provenance: Provenance) -> Iterator[str]:
+    if provenance.notes:
+        yield "## Winners' notes"
+        yield "Nobody has checked these notes, or any code that they link to."
+    for note in provenance.notes:
+        yield f"Submission {note.index}, by {_name(note.author, provenance)}:"
+        # In an indented code block, no text can end the block or become markup, and a URL can still be copied.
+        yield "\n".join(f"    {line}" for line in note.text.splitlines())
+
+
+def _name(account: Address, provenance: Provenance) -> str:
+    """Return an account's address, and its display name if it has one."""
+    address, name = f"`{format_address(account)}`", provenance.names.get(account)
+    return f"{address} ({_escape(name)})" if name else address
 
 
 def _escape(text: str) -> str:

@@ -14,6 +14,7 @@ from zarathustra.sdk.inference.loading import fetch_description
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.champions import ChampionReview, select_champion
 from zarathustra.sdk.projects.listing import fetch_metadata
+from zarathustra.sdk.projects.win_notes import Note, find_names, find_notes
 
 
 @dataclass(frozen=True)
@@ -40,6 +41,8 @@ class Provenance:
     winners: Mapping[SubmissionIndex, Submission]
     predecessors: Sequence[Predecessor]
     review: ChampionReview = field(default_factory=ChampionReview)
+    notes: Sequence[Note] = ()
+    names: Mapping[Address, str] = field(default_factory=dict)
 
 
 async def fetch_provenance(
@@ -56,6 +59,11 @@ async def fetch_provenance(
         raise Invalid(Reason.WRONG_PHASE, "a competition's baseline has no verified score: only a winner has")
     if champion.outcome not in (Outcome.IMPROVED, Outcome.NOT_IMPROVED):
         raise Invalid(Reason.WRONG_PHASE, "operators have not scored the baseline, so it has no verified score")
+    predecessors = await _fetch_predecessors(reader, project_id, spec.metadata.predecessor)
+    accounts = {project.owner, *(winner.contributor for winner in winners.values())}
+    for earlier in predecessors:
+        accounts |= {earlier.owner, *earlier.contributors}
+    notes = None if spec.is_competition else await find_notes(reader, project_id)
     return Provenance(
         chain_id=reader.deployment.chain_id,
         market=reader.deployment.get_market(project_id).address,
@@ -66,8 +74,10 @@ async def fetch_provenance(
         status=await fetch_description(reader, project_id, index),
         is_gated=await reader.market.find_gate(project_id) is not None,
         winners={number: winner for number, winner in winners.items() if number <= index},
-        predecessors=await _fetch_predecessors(reader, project_id, spec.metadata.predecessor),
+        predecessors=predecessors,
         review=review,
+        notes=[note for note in notes or () if note.index <= index],
+        names=await find_names(reader, accounts),
     )
 
 

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.gas_costs import GasUse
 from zarathustra.core.offers import Offer
-from zarathustra.core.project import ProjectParams, SubmissionStatus
+from zarathustra.core.project import Project, ProjectParams, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.formats.measures import Measure
@@ -108,6 +108,23 @@ async def fetch_best_offer(reader: Reader, project_id: ProjectId, measure: Measu
     return offer.limit_to(
         headroom, min_gain=project.min_gain, rule=project.reward_rule, rate=project.reward_rate, unpaid=unpaid
     )
+
+
+def estimate_remaining_reward(project: Project, offer: Offer, measure: Measure) -> Wei:
+    """Return what all further winners of a continuous project can earn: its pool, or the price of a perfect score."""
+    terms = project.params
+    if offer.obstacle:
+        return Wei(0)
+    if terms.reward_rule is RewardRule.FIXED:
+        return Wei(offer.winners * terms.max_reward)
+    headroom = measure.find_headroom(project.champion_score, terms.min_gain)
+    if headroom is None:
+        return offer.pool
+    price = terms.reward_rate * headroom
+    unpaid = rewards.compute_unpaid(terms, rewards.Ledger.of(project), project.champion_score + headroom)
+    capped_price = price if unpaid is None else min(price, unpaid)
+    affordable = min(offer.pool, capped_price)
+    return Wei(max(offer.reward, affordable))  # the cap never rules out the next win
 
 
 async def _fetch_quote(reader: Reader, account: Address, token: Address, payment: Wei, *uses: GasUse) -> Quote:

@@ -34,6 +34,7 @@ from zarathustra.sdk.submissions.contributor import (
     save_or_reuse_ticket,
 )
 from zarathustra.sdk.submissions.full_queue import join_queue
+from zarathustra.sdk.submissions.notes import save_note, send_saved_note
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry, skip_repeats
 from zarathustra.sdk.submissions.revealing import Revealer, has_python_evaluator
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -123,6 +124,7 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
     force: bool = False,
     queue_seconds: float = 0,
     confirm: Confirm = confirm_always,
+    note: str = "",
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
@@ -135,6 +137,7 @@ async def enter(  # noqa: PLR0913  (the options are keywords)
 
     async def submit() -> Entered:
         path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+        save_note(tickets, ticket, note, check.notify)
         return await _commit_and_reveal(client, tickets, path, ticket, tell, notify=notify, score=score)
 
     return await join_queue(client.reader, project_id, submit, notify, seconds=queue_seconds)
@@ -149,6 +152,7 @@ async def commit_model(
     *,
     force: bool = False,
     confirm: Confirm = confirm_always,
+    note: str = "",
 ) -> SubmissionIndex:
     """Commit to a model and pay the bond, without revealing it. Call `resume_submission` afterwards to reveal it.
 
@@ -158,6 +162,7 @@ async def commit_model(
 
     async def submit() -> SubmissionIndex:
         path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, check)
+        save_note(tickets, ticket, note, notify)
         return await _commit(client, tickets, path, ticket, notify)
 
     return await join_queue(client.reader, project_id, submit, notify)
@@ -261,7 +266,9 @@ async def _commit_and_reveal(
             lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_is_never_fatal
         )
         tell(path, standing)
-        return Entered(path, ticket, await Revealer(client, tickets, ticket, notify, score).run())
+        index = await Revealer(client, tickets, ticket, notify, score).run()
+        await send_saved_note(client, tickets, ticket, index, notify)  # not earlier: it may disclose the method
+        return Entered(path, ticket, index)
     except ZarathustraError as error:
         with suppress(Retry):  # otherwise report the last known state
             standing = await fetch_standing(client.reader, ticket)

@@ -50,15 +50,16 @@ async def join_queue(
                 raise
 
 
+async def is_queue_full(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether a project is open, but has no free slot."""
+    project = await reader.market.fetch_stored_project(project_id)
+    limits = await reader.market.fetch_limits(project_id)
+    return project.status is ProjectStatus.OPEN and project.submission_count - project.head >= limits.max_pending
+
+
 async def _wait_for_slot(reader: Reader, project_id: ProjectId, notify: Notify, deadline: float) -> bool:
     """Wait until the queue has a free slot or the project closes. Return False if the deadline comes first."""
-
-    async def must_wait() -> bool:
-        project = await reader.market.fetch_stored_project(project_id)
-        limits = await reader.market.fetch_limits(project_id)
-        return project.status is ProjectStatus.OPEN and project.submission_count - project.head >= limits.max_pending
-
-    paced = OncePerBlock(reader.rpc, must_wait)
+    paced = OncePerBlock(reader.rpc, lambda: is_queue_full(reader, project_id))
     try:
         async with asyncio.timeout_at(None if deadline == inf else deadline):
             # With this record, the next check notices a new champion even if the project was never pulled here.

@@ -12,7 +12,7 @@ from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import SubmissionCommitted, SubmissionSettled, TaskOpened, TaskSubmitted
-from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.formatting.explanations import explain_baseline, explain_outcome
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Submission
@@ -74,6 +74,8 @@ class Progress:
     @property
     def explanation(self) -> str:
         """What the outcome means and what to do next."""
+        if self.index == BASELINE_INDEX:
+            return explain_baseline(self.submission.outcome, self.reason)
         if self.reduction:
             return f"{explain_outcome(self.submission.outcome)} {self.reduction}"
         return explain_outcome(

@@ -4,6 +4,7 @@
     <folder>/<chain id>-<project id>-<commitment>.safetensors     the model, until it is revealed
     <folder>/<chain id>-<project id>-<commitment>.payer           empty marker: another account pays the bond
     <folder>/<chain id>-<project id>-<commitment>.forced          empty marker: reveal despite the reward's cap
+    <folder>/<chain id>-<project id>-<commitment>.note            the contributor's note, until a relayer has it
     <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
     <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
 
@@ -184,6 +185,26 @@ class TicketFolder:
     def is_forced(self, ticket: Ticket) -> bool:
         return _get_force_marker_path(self._folder / ticket.name).exists()
 
+    def save_note(self, ticket: Ticket, text: str) -> None:
+        """Save or replace a submission's note. Raises Invalid(BAD_TICKET)."""
+        path = _get_note_path(self._folder / ticket.name)
+        with self._lock_for_writing(path):
+            path.unlink(missing_ok=True)
+            create_file(path, text.encode(), mode=PRIVATE)
+
+    def read_note(self, ticket: Ticket) -> str:
+        """Return a submission's unsent note, or "". Raises Invalid(BAD_TICKET)."""
+        try:
+            return _get_note_path(self._folder / ticket.name).read_text(encoding="utf-8")
+        except FileNotFoundError:
+            return ""
+        except (OSError, UnicodeDecodeError) as error:
+            raise Invalid(Reason.BAD_TICKET, "cannot read the saved note", error=error) from error
+
+    def forget_note(self, ticket: Ticket) -> None:
+        with suppress(OSError):  # `finish` tries again
+            _get_note_path(self._folder / ticket.name).unlink()
+
     def _create_marker(self, path: Path) -> None:
         with self._lock_for_writing(path):
             if not path.exists():
@@ -289,6 +310,7 @@ class TicketFolder:
             _get_model_path(path).unlink(missing_ok=True)
             _get_payer_marker_path(path).unlink(missing_ok=True)
             _get_force_marker_path(path).unlink(missing_ok=True)
+            _get_note_path(path).unlink(missing_ok=True)
             path.with_suffix(".payment").unlink(missing_ok=True)
             finished.mkdir(mode=0o700, exist_ok=True)
             path.replace(finished / path.name)
@@ -314,6 +336,10 @@ def _get_payer_marker_path(path: Path) -> Path:
 
 def _get_force_marker_path(path: Path) -> Path:
     return path.with_suffix(".forced")
+
+
+def _get_note_path(path: Path) -> Path:
+    return path.with_suffix(".note")
 
 
 def load_ticket(path: Path) -> Ticket:

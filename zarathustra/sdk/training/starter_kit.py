@@ -51,6 +51,7 @@ from zarathustra.sdk.projects.folder import (
 from zarathustra.sdk.projects.pulled_folder import is_pulled, record_pull, update_folder
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.projects.win_notes import write_notes_file
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.starter_kit.brief import (
     BRIEF,
@@ -105,6 +106,7 @@ async def pull_project(
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
     if not spec.is_competition:
         record_pull(folder, record, contents)
+        written += await write_notes_file(reader, project_id, folder)
     return written
 
 
@@ -145,6 +147,7 @@ async def build_starter_kit(
     brief = replace(
         _build_brief(project_id, project, about, measure, token, offer.reward),
         is_private=reader.network.is_private,
+        chain_id=reader.deployment.chain_id,
         has_own_module=spec.has_own_module,
         block_seconds=block_seconds,
         closes_at=datetime.fromtimestamp(min(closes_s, LAST_SECOND), UTC),

@@ -39,6 +39,7 @@ from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.uploads import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
+from zarathustra.sdk.submissions.notes import NAME_HINT
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
@@ -94,9 +95,11 @@ class EntryOptions:
         return self if wallet is None else replace(self, pay_to=wallet, must_encrypt=True)
 
     def require_defaults(self, project_id: ProjectId) -> None:
-        """Raise Invalid if an option needs a relayer. Relayers do not serve continuous projects."""
-        if self.is_free or self.pay_to or self.join_code or self.note or (self.name, self.contact) != (None, None):
+        """Raise Invalid if an option applies only to competitions."""
+        if self.is_free or self.pay_to or self.join_code or (self.name, self.contact) != (None, None):
             why = f"project {project_id} is no competition, so it has no free entry and no leaderboard"
+            if self.name:
+                why += f"; {NAME_HINT}"
             raise Invalid(Reason.BAD_ARGUMENT, why)
 
 

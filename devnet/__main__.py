@@ -36,6 +36,7 @@ from devnet.separate import separate_evaluators
 from devnet.summary import print_closing, write_summary
 from devnet.up import stay_up
 from zarathustra.chain.contract_releases import NEWEST
+from zarathustra.core.errors import Invalid
 from zarathustra.sandbox.support import announce_missing_landlock, find_seccomp_problem
 from zarathustra.sdk.network.config import load_network
 from zarathustra.telemetry.log import configure_logging
@@ -91,7 +92,7 @@ def give_coins(address: str, directory: Path | None, console: Console) -> int:
     """Send test ETH to an address on a running local network, and return the exit status."""
     try:
         console.print(asyncio.run(fund(address, directory)), highlight=False)
-    except (ChainError, ValueError) as error:
+    except (ChainError, Invalid, ValueError) as error:
         console.print(str(error), markup=False, highlight=False, soft_wrap=True)
         return 2
     return 0

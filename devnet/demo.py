@@ -185,7 +185,7 @@ async def watch_outcomes(
         submissions[index] = submission
         progress.say(
             f"{submission.outcome.name}: champion {show(submission.champion_score)}, challenger "
-            f"{show(submission.challenger_score)}, gain ≥ {show(submission.gain_lower_bound)}"
+            f"{show(submission.challenger_score)}, proven gain {show_gain(submission)}"
         )
     return submissions
 
@@ -345,6 +345,10 @@ async def enter_copy(client: Client, project_id: ProjectId, *, of: SubmissionInd
 async def train(architecture: Path, parameters: Path) -> None:
     """Train in a separate process, so that torch's memory is free afterwards."""
     await run_python(str(TRAINING_SCRIPT), str(architecture), str(parameters))
+
+
+def show_gain(submission: Submission) -> str:
+    return show(submission.gain_lower_bound) if submission.gain_lower_bound > 0 else "none"
 
 
 def show(score: Micro) -> str:

@@ -1,5 +1,6 @@
 """`zarathustra devnet fund`: gives test ETH and mock USDC to an address on a network that `devnet up` is running."""
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -17,24 +18,26 @@ from zarathustra.sdk.network.config import load_network
 
 
 async def fund(address: str, directory: Path | None) -> str:
-    """Fund an address on the network in `directory`, or on the newest running one. Return a message for the user.
+    """Fund an address on the network in `directory`, or in ZARATHUSTRA_NETWORK, or else on the newest running one.
 
-    Raises ValueError for an invalid address, and ChainError if no network is running on anvil.
+    Returns a message. Raises ValueError for an invalid address, and ChainError if no such network is running on anvil.
     """
     account = parse_address(address)
-    folders = [directory] if directory else sorted(RUNS.glob("*/"), reverse=True)
-    for folder in folders:
-        if not (folder / "network.json").exists():
+    chosen = directory / "network.json" if directory else os.environ.get("ZARATHUSTRA_NETWORK")
+    files = [Path(chosen)] if chosen else [folder / "network.json" for folder in sorted(RUNS.glob("*/"), reverse=True)]
+    for file in files:
+        if not file.is_file():
             continue
-        chain = Anvil(log_file=folder / "logs" / "anvil.log")  # never started; used only for its RPC call
-        network = load_network(folder / "network.json")
+        chain = Anvil(log_file=file.parent / "logs" / "anvil.log")  # never started; used only for its RPC call
+        network = load_network(file)
         async with HttpRpc(network.rpc_urls) as rpc:
             with suppress(Retry):
                 await chain.fund(rpc, account, FAUCET)
                 if USDC in network.tokens:
                     await DevelopmentUsdc(network.tokens[USDC], await create_faucet(chain, rpc)).give(account)
                 return f"{address} has {format_ether(FAUCET)}"
-    raise ChainError("no network runs, or its chain is no anvil; start one with `zarathustra devnet up`")
+    where = f" for {chosen}" if chosen else ""
+    raise ChainError(f"no network runs{where}, or its chain is no anvil; start one with `zarathustra devnet up`")
 
 
 @contextmanager

@@ -13,7 +13,7 @@ from rich.table import Column, Table
 
 from devnet.bootstrap import ETHER
 from devnet.competition import Results
-from devnet.demo import IMPROVED, Expectation, Outcomes, show
+from devnet.demo import IMPROVED, Expectation, Outcomes, show, show_gain
 from devnet.network import Devnet
 from devnet.running.memory import MemoryPeak
 from devnet.running.progress import Progress
@@ -135,7 +135,7 @@ def _build_submission_table(outcomes: Outcomes) -> Table:
     table.add_column("#")
     table.add_column("what")  # the only column that wraps, so that the table fits in 80 characters
     table.add_column("outcome", no_wrap=True)
-    for name in ("champion", "challenger", "gain ≥", "blocks"):
+    for name in ("champion", "challenger", "proven", "blocks"):
         table.add_column(name, justify="right", no_wrap=True)
     for index, submission in sorted(outcomes.submissions.items()):
         table.add_row(
@@ -144,7 +144,7 @@ def _build_submission_table(outcomes: Outcomes) -> Table:
             submission.outcome.name,
             show(submission.champion_score),
             show(submission.challenger_score),
-            show(submission.gain_lower_bound),
+            show_gain(submission),
             str(count_blocks(outcomes, index)),
         )
     return table

@@ -26,7 +26,7 @@ from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 
-CONTRIBUTORS: Final = {"contributor A": 2, "contributor B": 6, "contributor C": 2}  # each cuts the error by this factor
+CONTRIBUTORS: Final = {"contributor 4": 2, "contributor 5": 6, "contributor 6": 2}  # each cuts the error by this factor
 PAY_TOLERANCE: Final = 0.25  # training overshoots a halving, and the proven gain depends on the test data
 
 

@@ -20,6 +20,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.web.problems import Problem
+from zarathustra.starter_kit.first_submission import explain_funding
 from zarathustra.starter_kit.install_source import build_requirement
 
 FOREVER: Final = {"Cache-Control": "public, max-age=31536000, immutable"}
@@ -51,6 +52,7 @@ class Pages:
             is_private=downloads.settings.private_network,
             private_flag=" --allow-private-network" if downloads.settings.private_network else "",
             install_command=lambda url, extra: f"pip install {build_requirement(url + WHEEL_PATH, extra)}",
+            funding=explain_funding(deployment.chain_id, is_private=downloads.settings.private_network),
             periods=downloads.briefs.periods,
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
         )
@@ -62,10 +64,10 @@ class Pages:
     def build_routes(self, denylist: DenylistFile) -> list[web.RouteDef]:
         """Build the routes of all pages and static files."""
         return [
-            *home.build_routes(self._server),
+            *home.build_routes(self._server, denylist),
             *self._downloads.briefs.build_routes(self._server),
             *leaderboard.build_routes(self._server),
-            *submission.build_routes(self._server, has_receipts=self._downloads.has_receipts),
+            *submission.build_routes(self._server, denylist, has_receipts=self._downloads.has_receipts),
             *network.build_routes(
                 self._server, self._deployment, self._agreement, has_network=self._downloads.has_network
             ),

@@ -1,4 +1,4 @@
-"""Background job that copies leaderboards, lists of entries and names from the network's relayers.
+"""Background job that copies leaderboards, lists of entries, notes and names from the network's relayers.
 
 No request waits for a relayer: pages read the copies, which outlast its outages. A relayer is untrusted, so its
 responses are bounded, names must carry their account's signature, and implausible scores are dropped.
@@ -22,6 +22,7 @@ from services.portal.projection.reads.standings import BOARD_PATH, HISTORY_PATH,
 from services.portal.projection.tables import projects, relayed
 from services.portal.schemas import Project
 from services.portal.settings import Settings
+from services.portal.win_notes import parse_win_notes
 from services.portal.write_ups import parse_write_up
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.port import Deployment
@@ -54,6 +55,7 @@ from zarathustra.relaying.responses import (
     Revocations,
     Teams,
 )
+from zarathustra.relaying.win_notes import WIN_NOTES_PATH
 from zarathustra.relaying.write_ups import WRITE_UP_PATH
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import finishes_before, pause, watch
@@ -62,6 +64,7 @@ POLL_SECONDS: Final = 10.0
 TIMEOUT_SECONDS: Final = 10.0
 # Competitions in each round. With up to five requests for each, this stays within a relayer's default rate limit.
 RUNNING_PER_ROUND, FINISHED_PER_ROUND = 8, 3
+NOTED_PER_ROUND: Final = 8  # continuous projects, with one request each
 MAX_COMPETITIONS: Final = 500  # the newest; anyone can publish any number
 MAX_RESPONSE_BYTES: Final = 8 << 20
 MAX_ROWS: Final = 10_000  # of a leaderboard
@@ -96,7 +99,7 @@ class _Relayer:
     offers: dict[int, Offer] = field(default_factory=dict)
     projects: frozenset[int] = frozenset()  # that it has entrants or labels for
     failing: set[int] = field(default_factory=set)  # competitions whose last poll failed
-    polled: dict[int, int] = field(default_factory=dict)  # the last round of each competition
+    polled: dict[int, int] = field(default_factory=dict)  # the last round of each project
     hashes: dict[str, bytes] = field(default_factory=dict)  # of the last response, by path
 
     def copy_shown_state(self) -> object:
@@ -278,8 +281,24 @@ class Relayers:
                 relayer.failing.discard(project.project_id)
             except Retry:
                 relayer.failing.add(project.project_id)
+        await self._poll_notes(relayer, digests, frozenset(info.noted_projects), number)
         await self._copy(relayer, TEAMS_PATH, partial(parse_teams, digests))
         await self._copy(relayer, NAMES_PATH, partial(parse_names, digests))
+
+    async def _poll_notes(self, relayer: _Relayer, digests: Digests, noted: frozenset[int], number: int) -> None:
+        """Copy the notes of the continuous projects that were polled longest ago."""
+        if not noted:
+            return
+        query = select(projects.c.project_id).where(projects.c.host.is_(None), projects.c.has_winner)
+        async with self._database.read() as connection:
+            known = noted.intersection(await connection.scalars(query))
+        waiting = sorted(map(ProjectId, known), key=lambda project_id: relayer.polled.get(project_id, 0))
+        for project_id in waiting[:NOTED_PER_ROUND]:
+            relayer.polled[project_id] = number
+            with suppress(Retry):  # the last copy stays
+                await self._copy(
+                    relayer, WIN_NOTES_PATH.format(project_id), partial(parse_win_notes, digests, project_id)
+                )
 
     async def _poll_competition(self, relayer: _Relayer, digests: Digests, project: Project) -> None:
         number = ProjectId(project.project_id)

@@ -105,7 +105,7 @@ class Update:
 
 @dataclass(frozen=True)
 class WriteUp:
-    """A text that a competition's winner has signed. Display it as plain text."""
+    """A text that a winner has signed. Display it as plain text."""
 
     author: Account
     text: str
@@ -478,6 +478,12 @@ class Project:
     winners_at_max_reward: Annotated[
         int, Meta(description="How many more rewards the project can pay, even if each is the maximum.")
     ] = 0
+    withheld: Annotated[Amount, Meta(description="The total of rewards that can still be disputed.")] = "0"
+
+    @property
+    def awarded(self) -> str:
+        """The total of the paid and the withheld rewards."""
+        return str(int(self.paid) + int(self.withheld))
 
     @property
     def ledger(self) -> Ledger:

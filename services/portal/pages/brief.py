@@ -79,6 +79,7 @@ class Briefs:
             token_address="" if project.token == COIN else project.token,
             wheel_url=portal_url + WHEEL_PATH,
             is_private=self.is_private,
+            chain_id=self.deployment.chain_id,
             has_own_module=has_own_module,
             block_seconds=clock.block_seconds,
             closes_at=clock.estimate(project.open_until),

@@ -22,6 +22,7 @@ from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT, describe_cou
 from zarathustra.core.formatting.competitions import describe_keeper
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
+from zarathustra.core.timeline import count_attempts_from_one
 from zarathustra.formats.entry_traits import PREDICTIONS
 from zarathustra.formats.measures import OWN_CODE, Measure
 from zarathustra.legacy.competitions.texts import describe_weaker_rules
@@ -204,7 +205,7 @@ def remove_non_xml(text: str) -> str:
 
 def format_step(text: str) -> str:
     """Reword a timeline step for a page: outcomes in lower case, and attempts counted from 1."""
-    text = re.sub(r"(?<=attempt )\d+", lambda number: str(int(number[0]) + 1), text)
+    text = count_attempts_from_one(text)
     return capitalize(re.sub(r"(?<=^settled: )\w+", lambda outcome: format_status(outcome[0]), text))
 
 

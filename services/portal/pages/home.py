@@ -19,8 +19,10 @@ from services.portal.projection.reads.offers import ProjectFilter, count_choices
 from services.portal.projection.tables import projects
 from services.portal.schemas import Project
 from services.portal.tokens import COIN, shorten
+from services.portal.win_notes import read_win_notes
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.store.cid import BlockId, parse_cid
 
 PER_PAGE: Final = 48  # projects; fills rows of two or three cards
@@ -30,7 +32,7 @@ ADDRESS: Final = re.compile(r"0x[0-9a-fA-F]{40}")
 HASH: Final = re.compile(r"(?:0x)?([0-9a-fA-F]{64})")
 
 
-def build_routes(server: PageServer) -> list[web.RouteDef]:
+def build_routes(server: PageServer, denylist: DenylistFile) -> list[web.RouteDef]:
     show_all = server.show("all_projects.html", find_all, has_parts=True)
     show_offers = server.show("projects.html", find_offers, options=(*WISHES, "page"))
     show_mentions = server.show("search.html", find_mentions, options=WISHES)
@@ -47,7 +49,9 @@ def build_routes(server: PageServer) -> list[web.RouteDef]:
         web.get("/", on_home),
         web.get("/projects", show_all),
         web.get("/models", server.show("models.html", find_models, has_parts=True)),
-        web.get("/feed.atom", server.show("feed.xml", find_news, content_type="application/atom+xml")),
+        web.get(
+            "/feed.atom", server.show("feed.xml", partial(find_news, denylist), content_type="application/atom+xml")
+        ),
     ]
 
 
@@ -59,8 +63,14 @@ async def find_models(connection: AsyncConnection, asked: Question) -> dict[str,
     return {"projects": await queries.list_projects(connection, asked.part, projects.c.has_winner)}
 
 
-async def find_news(connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
-    return {"news": await list_news(connection)}
+async def find_news(denylist: DenylistFile, connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
+    news = await list_news(connection)
+    wins = [item.winner for item in news if item.winner]
+    notes = {}
+    for project_id in {win.project_id for win in wins}:
+        own_wins = [win for win in wins if win.project_id == project_id]
+        notes[project_id] = await read_win_notes(connection, project_id, own_wins, denylist)
+    return {"news": news, "notes": notes}
 
 
 async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
@@ -84,7 +94,7 @@ async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str,
         "choices": describe_choices(found, wish),
         "more": build_filter_url(wish, page=str(page + 1)) if len(found) > (page + 1) * PER_PAGE else None,
         "wish_address": partial(build_toggle_url, wish),
-        "paid": await sum_paid(connection),
+        "paid": await sum_paid(connection, with_withheld=True),
         "stats": await queries.read_stats(connection) if is_start else None,
         "others": [*closed, *await list_others(connection, MAX_OTHERS)][:MAX_OTHERS] if is_start else [],
     }

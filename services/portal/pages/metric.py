@@ -3,12 +3,12 @@
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from decimal import Decimal
+from decimal import Decimal, InvalidOperation
 from functools import cached_property, partial
 from typing import Final
 
 from services.portal.pages.description import read_description
-from services.portal.schemas import Project
+from services.portal.schemas import Project, Submission
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.formats.measures import MAX_DIGITS, Measure, count_digits, format_number
 from zarathustra.relaying.precision import estimate_step
@@ -70,10 +70,30 @@ class Metric:
     def align(self, scores: Iterable[int | None], baseline: Baseline | None = None) -> dict[int | None, str]:
         """Format a table's column of scores with the same number of decimals. Pass `baseline` for public scores."""
         texts = {score: self.rounded(score, baseline) if baseline else self.value(score) for score in scores}
+        texts = dict(zip(texts, self.unify(texts.values()), strict=True))
         plain = [score for score, text in texts.items() if score is not None and "e" not in text]
         if decimals := max((len(texts[score].partition(".")[2]) for score in plain), default=0):
             texts |= {score: f"{self.to_value(score):z,.{decimals}f}".replace("-", "−") for score in plain}
         return texts
+
+    def values(self, submissions: Iterable[Submission]) -> list[str]:
+        """Format the scores of a table's rows in one notation."""
+        return self.unify(self.value(submission.challenger_score) for submission in submissions)
+
+    def gains(self, wins: Iterable[Submission]) -> list[str]:
+        """Format each winner's gain over its champion in one notation."""
+        scores = [(win.champion_score or 0, win.challenger_score or 0) for win in wins]
+        return self.unify(self.gain(challenger - champion, champion) for champion, challenger in scores)
+
+    def proven_gains(self, wins: Iterable[Submission]) -> list[str]:
+        return self.unify(self.gain(win.gain_lower_bound, win.champion_score) for win in wins)
+
+    def unify(self, texts: Iterable[str]) -> list[str]:
+        """Return a column of formatted numbers in one notation: if any has an exponent, all get one."""
+        column = list(texts)
+        if not any("e" in text for text in column):
+            return column
+        return [_add_exponent(text) for text in column]
 
     def gain(self, gain: int | None, start: int | None = None) -> str:
         """Format the difference between two scores. An improvement is positive, even if lower values are better."""
@@ -124,3 +144,12 @@ def format_significant(
         return re.sub(r"\.?0+e", "e", text) if trim else text
     text = format_number(value + 0.0, step, digits=digits).replace("-", "−")
     return text.rstrip("0").rstrip(".") if trim and "." in text else text
+
+
+def _add_exponent(text: str) -> str:
+    """Rewrite a formatted number with the same digits. Zero and placeholders stay as they are."""
+    try:
+        number = Decimal(text.replace("−", "-").replace(",", ""))
+    except InvalidOperation:
+        return text
+    return f"{number:e}".replace("-", "−") if number else text

@@ -28,13 +28,16 @@ from services.portal.projection.reads.successors import list_related
 from services.portal.projection.reads.updates import list_updates
 from services.portal.schemas import Project, Submission, Terms
 from services.portal.sources import read_sources
+from services.portal.win_notes import read_win_notes
 from services.portal.write_ups import read_write_up
 from zarathustra.chain.port import Deployment
+from zarathustra.core.offers import describe_wins_left
 from zarathustra.core.rewards import compute_min_reward
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata_changes import TERMS_STAY
 from zarathustra.formats.source_checks import check_encoding
 from zarathustra.runtime.denylist import DenylistFile
+from zarathustra.starter_kit.first_submission import choose_extras
 
 PODIUM: Final = Part(limit=3)
 MAX_WINS: Final = 25  # as many as have a dot in the plot
@@ -68,6 +71,8 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     revoked = await read_revoked(connection, project.project_id)
     sources = {} if project.competition else await read_sources(connection, project, denylist)
     size = model.size if model else form.parameters * SMALLEST_WEIGHT_BYTES if form else 0
+    wins = [one for one in champions if one.reward][-MAX_WINS:]
+    converts_torch = project.ceilings is not None or form is None or form.is_state_dict
     return {
         "project": project,
         "form": form,
@@ -89,7 +94,10 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,
         "plots": await _build_plots(connection, project, champions),
         "collapse": await read_collapse(connection, project),
-        "wins": [one for one in champions if one.reward][-MAX_WINS:],
+        "wins": wins,
+        "notes": await read_win_notes(connection, project.project_id, wins, denylist),
+        "wins_left": describe_wins_left(project.winners_at_max_reward, project.winners),
+        "extras": choose_extras(project.measure, converts_torch=converts_torch),
     }
 
 

@@ -21,6 +21,7 @@ from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.core.formatting.turns import PYTHON_WARNING
 from zarathustra.formats.measures import OWN_CODE
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.kinds.registry import find_guide
@@ -75,6 +76,7 @@ class Renderer:
             submission_name=formatting.format_submission_name,
             type_of=get_type,
             own_code=OWN_CODE,
+            evaluator_risk=PYTHON_WARNING,
             contest_of=get_contest_folder,
             entry_parts=lambda project: self._templates.get_template(f"entry_kinds/{project.entry.noun}.html").module,
             counting_of=formatting.describe_default_entries,

@@ -15,18 +15,20 @@ from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.leaderboard import read_usages
 from services.portal.projection.reads.story import read_story
+from services.portal.win_notes import read_win_notes
+from zarathustra.runtime.denylist import DenylistFile
 
 WIDTHS: Final = {"wide": 760, "narrow": 320}  # of the diagram
 
 
-def build_routes(server: PageServer, *, has_receipts: bool) -> list[web.RouteDef]:
+def build_routes(server: PageServer, denylist: DenylistFile, *, has_receipts: bool) -> list[web.RouteDef]:
     async def load_page_values(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
-        return {**await find_submission(connection, asked), "has_receipt": has_receipts}
+        return {**await find_submission(denylist, connection, asked), "has_receipt": has_receipts}
 
     return [web.get("/projects/{project}/submissions/{submission}", server.show("submission.html", load_page_values))]
 
 
-async def find_submission(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+async def find_submission(denylist: DenylistFile, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     project = await queries.find_project(connection, asked.get_number("project"))
     story = await read_story(connection, project.project_id, asked.get_number("submission"))
     one, metric = story.submission, find_metric(project)
@@ -45,6 +47,7 @@ async def find_submission(connection: AsyncConnection, asked: Question) -> dict[
             and (picture := build_verdict(one, project.terms, width=width, claimed=claimed, metric=metric))
         },
         "collapse": await read_collapse(connection, project) if one.index == project.champion_index else None,
+        "note": (await read_win_notes(connection, project.project_id, [one], denylist)).get(one.index),
         "is_plain": is_plain,
         "bound": await queries.read_confidence_bound(connection, one),
         "lost": str(find_lost_bond(one, project.terms, story.claim)),

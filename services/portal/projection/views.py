@@ -114,13 +114,15 @@ def build_project_response(
         winner = champion if competition.phase == Phase.WON.name else None
         competition = replace(competition, best_claim=best_claim, winner=winner)
     rewards = stage.project.terms.rewards
-    total = int(stage.money.paid) + sum(map(int, stage.money.withheld.values()))
+    withheld = sum(map(int, stage.money.withheld.values()))
+    total = int(stage.money.paid) + withheld
     project = replace(
         stage.project,
         competition=competition,
         pool_left=money.pool,
         budget_left=money.budget,
         paid=money.paid,
+        withheld=str(withheld),
         champion_index=None if champion is None else champion.index,
         champion_score=None if champion is None else champion.challenger_score,
         champion_cid=None if champion is None else champion.parameters_cid,

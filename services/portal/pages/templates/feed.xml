@@ -15,12 +15,15 @@
     <id>{{ url }}#{{ at.timestamp() | int }}</id>
     <link href="{{ url }}"/>
     <updated>{{ at.isoformat() }}</updated>
-    <author><name>{{ winner.contributor if winner else project.owner }}</name></author>
+    {% set author = winner.contributor if winner else project.owner %}
+    {% set author_name = relayers.get_name(author) %}
+    <author><name>{{ "%s (%s)" % (author_name, author) if author_name else author }}</name></author>
     <category term="{{ type_of(project) }}"/>
     {% if winner %}
+    {% set note = notes[project.project_id].get(winner.index) %}
     {% set metric = metric_of(project) %}
     <title type="text">New champion: {{ name(project) }}</title>
-    <summary type="text">{{ winner.contributor | short }} improved the {{ metric.name }} from {{ metric.value_beside(winner.champion_score, winner.challenger_score) }} to {{ metric.value_beside(winner.challenger_score, winner.champion_score) }}{% if winner.reward | int %}, for a reward of {{ winner.reward | amount(project.token, project.unit) }}{% endif %}.</summary>
+    <summary type="text">{{ "%s (%s)" % (author_name, author | short) if author_name else author | short }} improved the {{ metric.name }} from {{ metric.value_beside(winner.champion_score, winner.challenger_score) }} to {{ metric.value_beside(winner.challenger_score, winner.champion_score) }}{% if winner.reward | int %}, for a reward of {{ winner.reward | amount(project.token, project.unit) }}{% endif %}.{% if note %} The winner's note: {{ note.text | truncate(2000) }}{% endif %}</summary>
     {% else %}
     <title type="text">New {{ type_of(project) if project.competition else "project" }}: {{ name(project) }}</title>
     <summary type="text">{{ project | invite }} {{ project | summary | truncate(300) }}</summary>

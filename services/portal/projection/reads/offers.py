@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+import msgspec
 from sqlalchemy import func, or_, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
@@ -86,12 +87,24 @@ async def list_others(connection: AsyncConnection, limit: int) -> Sequence[Proje
     return [read_project(row) for row in rows.mappings()]
 
 
-async def sum_paid(connection: AsyncConnection) -> Sequence[Paid]:
+class _Withheld(msgspec.Struct):
+    """The fields of a stored project that `sum_paid` needs. Decoding only these is much faster."""
+
+    token: str
+    withheld: str = "0"
+
+
+async def sum_paid(connection: AsyncConnection, *, with_withheld: bool = False) -> Sequence[Paid]:
     """Sum the rewards paid to contributors, by token, with ETH first."""
     rows = await connection.execute(select(projects.c.token, projects.c.paid).where(projects.c.paid > NOTHING))
     sums = Counter[str]()
     for token, paid in rows:
         sums[token] += int(paid)
+    if with_withheld:
+        for document in await connection.scalars(select(projects.c.document).where(projects.c.has_winner)):
+            project = msgspec.json.decode(document, type=_Withheld)
+            if amount := int(project.withheld):
+                sums[project.token] += amount
     units = await read_units(connection, sums)
     return [Paid(token, str(amount), units.get(token)) for token, amount in sorted(sums.items())]
 

@@ -115,7 +115,7 @@ def build_module_script(spec: ProjectSpec) -> Script:
     targets = "_" if spec.evaluator.goals[0].definition.is_own_loss else "targets"
     loading = LOADING.format(targets=targets, losses=_write_row_losses(spec))
     steps = (
-        build_import_step("torch", "evaluation", IMPORTS),
+        build_import_step("torch", "torch", IMPORTS),
         Step("Load the baseline and the public rows. None of the host's code runs.", loading),
         Step("Fine-tune, and keep the weights with the best validation score.", TRAINING),
         Step("Write the file to submit.", SAVING),

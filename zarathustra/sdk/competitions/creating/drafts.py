@@ -122,11 +122,16 @@ class Draft:
             offer = f"{prize.describe(self.token, measure, baseline)} {self.validation.remark}".strip()
             if not measure.is_plain_gain:
                 least = f"{measure.format_gain(self.provable_gain + prize.min_gain)} in {measure.name}"
-                offer += f"\nThe smallest gain that can win is about {least}. More test rows would lower it."
+                offer += (
+                    f"\nThe smallest gain that can win is about {least}. A proven gain is the measured one minus "
+                    f"about {measure.format_gain(self.provable_gain)} for luck, and more test rows lower that margin."
+                )
             if not prize.guaranteed:
                 return f"{offer}\nYou can cancel until you release the test set."
-            least = self.token.format(prize.guaranteed)
-            return f"{offer}\nAfter the first day you cannot cancel. Expect to pay at least {least}."
+            if not measure.is_plain_gain:  # every winner earns more than the guarantee, and there may be none
+                return f"{offer}\nAfter the first day you cannot cancel."
+            expected = f"Expect to pay at least {self.token.format(prize.guaranteed)}."
+            return f"{offer}\nAfter the first day you cannot cancel. {expected}"
         margin, paid, full = (
             measure.format_gain(self.provable_gain + gain) for gain in (0, prize.min_gain, prize.full_gain)
         )

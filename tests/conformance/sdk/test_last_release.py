@@ -34,7 +34,12 @@ SUITES = {
     "sdk": ["tests/unit/sdk"],
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS: dict[str, str] = {}
+EXCEPTIONS = {
+    "tests/conformance/services/portal/test_accounts.py"
+    "::test_account_actions_list_amounts_and_deadlines_for_each_project_state": (
+        "It asserts that a project without funds has only TOP_UP. That is still first, and CLOSE follows as in 0.7.0."
+    ),
+}
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", re.MULTILINE)
 
 

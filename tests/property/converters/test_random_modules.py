@@ -94,7 +94,7 @@ def build_module(seed):
     batch = torch.randn(ROWS, length, width)
     if rng.random() < 0.4:
         batch = torch.randint(tokens, (ROWS, length))
-        bag = Call(lambda x, layer: layer(x)[:, None], nn.EmbeddingBag(tokens, width))
+        bag = Call(lambda x, layer: layer(x).mean(1, keepdim=True), nn.Embedding(tokens, width))
         module.append(rng.choice([nn.Embedding(tokens, width), nn.Embedding(tokens, width, padding_idx=0), bag]))
     for depth in range(rng.randint(1, 4)):
         layers = list_layers(*module.eval()(batch).shape[1:], rng.choice(SIZES))
@@ -118,4 +118,5 @@ def test_random_module_converts_and_agrees_with_torch(seed):
     weights = encode_weights(module, architecture, converted.base)
     found = build_graph(*read_model(architecture, weights, converted.base)).run({"x": batch.double().numpy()})["y"]
 
+    found = found.reshape(ROWS, *architecture.returned_shapes[0])
     np.testing.assert_allclose(found, module(batch).detach(), rtol=1e-3, atol=1e-3, err_msg=str(module))

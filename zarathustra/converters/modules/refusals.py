@@ -23,6 +23,7 @@ AUTOCAST: Final = "`torch.autocast` rounds it to 16 bits, but operators use floa
 ADVICE: Final = {  # by a part of the operator's name
     "linalg": "the engine lacks this matrix function. Use `solve`, `cholesky` or a fixed number of iterations",
     "embedding_renorm": "`max_norm` changes the weights. Remove it, and limit the norm of the result instead",
+    "embedding_bag": "use `nn.Embedding`, and take the sum, mean or maximum of its result",
     "pack_padded": "run the layer on the padded batch instead, and take its output at `lengths - 1`",
     "": "the engine has no such op. Write it with elementary functions, or move this step into the evaluator",
 }

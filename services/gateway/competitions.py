@@ -34,7 +34,7 @@ class Competitions:
         self._artefacts = artefacts
 
     async def fetch_is_competition(self, project_id: ProjectId) -> bool:
-        return (await self._holdout.fetch_competition(project_id)).phase is not Phase.NONE
+        return await self._holdout.fetch_phase(project_id) is not Phase.NONE
 
     async def fetch_releasable(self, project_id: ProjectId, project: Project) -> Competition:
         """Return a competition whose test set is released, or could be released now.
@@ -89,16 +89,20 @@ class Competitions:
 
     async def _find_turn(self, project_id: ProjectId) -> tuple[Address, bytes] | None:
         """Return the author and the commitment whose turn it is."""
+        if not await self.fetch_is_competition(project_id):
+            return await self._find_first_in_queue(project_id)
         competition = await self._holdout.fetch_competition(project_id)
-        if competition.phase in (Phase.TURN, Phase.VERIFICATION):
-            claim = await self._holdout.fetch_claim(project_id, competition.best)
-            return claim.author, claim.commitment
-        if competition.phase is Phase.NONE:
-            project = await self._market.fetch_stored_project(project_id)
-            if project.head < project.submission_count:
-                try:
-                    first = await self._market.fetch_stored_submission(project_id, project.head)
-                except Missing as error:  # another of the provider's nodes responded; clients retry after this reason
-                    raise Invalid(Reason.WRONG_PHASE, "the gateway's RPC node does not have the commit yet") from error
-                return first.contributor, first.content
-        return None
+        if competition.phase not in (Phase.TURN, Phase.VERIFICATION):
+            return None
+        claim = await self._holdout.fetch_claim(project_id, competition.best)
+        return claim.author, claim.commitment
+
+    async def _find_first_in_queue(self, project_id: ProjectId) -> tuple[Address, bytes] | None:
+        project = await self._market.fetch_stored_project(project_id)
+        if project.head >= project.submission_count:
+            return None
+        try:
+            first = await self._market.fetch_stored_submission(project_id, project.head)
+        except Missing as error:  # another of the provider's nodes responded; clients retry after this reason
+            raise Invalid(Reason.WRONG_PHASE, "the gateway's RPC node does not have the commit yet") from error
+        return first.contributor, first.content

@@ -112,6 +112,13 @@ class _PollSchedule(NamedTuple):
     next_look: BlockNumber
 
 
+class _Rotation(NamedTuple):
+    """The operators who take turns to send maintenance transactions, and the length of a turn."""
+
+    operators: tuple[Operator, ...]
+    turn_blocks: int
+
+
 class Keeper:
     """Sends due maintenance transactions. Each block's events trigger `advance`; a periodic sweep finds the rest."""
 
@@ -124,6 +131,7 @@ class Keeper:
         self._running: dict[TaskId, ProjectId] = {}  # open tasks before their deadlines, which block their queues
         self._baselines_left = MAX_BASELINES  # in the current sweep
         self._outdated_since: BlockNumber | None = None  # when a sweep found the operator set outdated
+        self._rotation: _Rotation | None = None  # kept until the next sweep: an outdated one only changes who is first
         self._backoff = Backoff()  # by function, and project or token
         self._log = get_logger(component="keeper")
         self._sent = metrics.counter("keeper_transactions", "Transactions that the keeper sent", ["call"])
@@ -292,6 +300,7 @@ class Keeper:
         Anyone can create tasks and projects, so there may be very many.
         """
         head = self._ports.clock.head
+        self._rotation = None
         open_tasks = await self._ports.reader.fetch_open_tasks()
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
         self._baselines_left = MAX_BASELINES
@@ -411,11 +420,14 @@ class Keeper:
 
         Returns 0 if this operator is not in the latest operator set.
         """
-        operators = await self._fetch_current_operators()
+        if self._rotation is None:
+            turn_blocks = await self._ports.reader.fetch_turn_blocks()
+            self._rotation = _Rotation(await self._fetch_current_operators(), turn_blocks)
+        operators, turn_blocks = self._rotation
         order = [operator.operator_id for operator in operators]
         if self._ports.operator_id not in order:
             return 0
-        first = order.index(turn_of(operators, head, await self._ports.reader.fetch_turn_blocks()).operator_id)
+        first = order.index(turn_of(operators, head, turn_blocks).operator_id)
         return (order.index(self._ports.operator_id) - first) % len(order)
 
     async def _fetch_current_operators(self) -> tuple[Operator, ...]:

@@ -10,7 +10,7 @@ from zarathustra.core.types import BlockNumber, OperatorId, SetVersion, TaskId
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.log import get_logger
 
-GRACE_BLOCKS: Final = 16  # an ended task stays this long, for late votes and for a reorg that reopens it
+GRACE_BLOCKS: Final = 16  # an ended task stays at least this long, for late votes and for a reorg that reopens it
 REORG_BLOCKS: Final = 64  # until then, a reorg may give a task another operator set
 MAX_TASKS: Final = 20_000  # the newest; twice as many as a performer tracks
 
@@ -58,7 +58,8 @@ class ActiveTasks:
             else:
                 for listener in listeners:
                     listener()
-                if any(head - one.first_seen < REORG_BLOCKS for one in self._known.values()):
+                open_tasks = (task for task in self._known.values() if task.last_seen == head)
+                if any(head - task.first_seen < REORG_BLOCKS for task in open_tasks):
                     await clock.wake()
             head = await clock.wait_for_next(head)
 

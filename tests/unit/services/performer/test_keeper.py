@@ -168,6 +168,18 @@ async def test_next_operator_acts_at_once_when_keeper_duty_rotates(scene: Scene)
     assert site.sender.advanced == [PROJECT]
 
 
+async def test_keeper_reads_a_new_turn_length_at_its_next_sweep(scene: Scene) -> None:
+    site = await scene.start(KEYS[0])
+    site.keeper.poke(PROJECT)
+    await scene.driver.mine(3)
+    scene.chain.turn_blocks = 100 * TURN_BLOCKS  # the first operator's turn has not ended
+    await scene.driver.mine(SWEEP_BLOCKS)
+    scene.chain.pending_steps[PROJECT] = 1
+    site.keeper.poke(PROJECT)
+    await scene.driver.mine()
+    assert site.sender.advanced == [PROJECT]
+
+
 # ---- due work
 
 

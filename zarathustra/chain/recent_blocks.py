@@ -146,7 +146,8 @@ class RecentBlocks(Rpc):
             logs = await self._fetch_logs(blocks[0].header.number, blocks[-1].header)
         for block in blocks:
             own = {log: item for log, item in (logs or {}).items() if log.block_number == block.header.number}
-            block.is_cacheable = logs is not None and all(log.block_hash == block.header.block_hash for log in own)
+            is_same_fork = all(log.block_hash == block.header.block_hash and not log.is_removed for log in own)
+            block.is_cacheable = logs is not None and is_same_fork
             block.logs, block.empty_at = own, head
 
     async def _fetch_logs(self, first: BlockNumber, last: Header) -> Mapping[Log, Any] | None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import count
 from typing import Any
 
@@ -21,6 +21,7 @@ class SlotNode(Rpc):
         self.bloom: int | None = None  # replaces the true filters
         self.unindexed = 0  # the latest blocks, whose logs are omitted
         self.max_logs = 10_000  # a longer response is silently truncated
+        self.choose_lag: Callable[[], int] = lambda: 0  # the blocks that the node which serves a batch lacks
         self._hashes = (f"0x{number:064x}" for number in count(1))
         self.mine()
 
@@ -51,13 +52,16 @@ class SlotNode(Rpc):
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         self.calls.update(call.method for call in calls)
         methods = {"eth_getBlockByNumber": self._find_block, "eth_getLogs": self._find_logs}
-        return [call.parse(methods[call.method](call.params[0])) for call in calls]
+        known = self.blocks[: len(self.blocks) - self.choose_lag()]
+        return [call.parse(methods[call.method](call.params[0], known)) for call in calls]
 
-    def _find_block(self, name: Any) -> Any:
-        return next((block for block in reversed(self.blocks) if name in ("latest", block["number"])), None)
+    def _find_block(self, name: Any, known: Sequence[Any]) -> Any:
+        return next((block for block in reversed(known) if name in ("latest", block["number"])), None)
 
-    def _find_logs(self, query: Any) -> Any:
-        indexed = self.blocks[: len(self.blocks) - self.unindexed]
+    def _find_logs(self, query: Any, known: Sequence[Any]) -> Any:
+        indexed = known[: len(known) - self.unindexed]
+        if "blockHash" in query:  # the probe for pruned logs
+            return [log for block in indexed if block["hash"] == query["blockHash"] for log in block["logs"]]
         blocks = indexed[int(query["fromBlock"], 16) : int(query["toBlock"], 16) + 1]
         logs = [log for block in blocks for log in block["logs"] if log["address"] in query["address"]]
         return [log for log in logs if "topics" not in query or log["topics"][0] in query["topics"][0]][: self.max_logs]

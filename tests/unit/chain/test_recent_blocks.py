@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from random import Random
 
 import pytest
@@ -10,8 +11,10 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.slot_node import SlotNode
 from tests.kit.simulated_time import now_ms, simulate
 from zarathustra.chain.calls import fetch_head, fetch_header
-from zarathustra.chain.events.logs import SHORTEST_CUT, Log, LogFilter, fetch_logs_between
+from zarathustra.chain.events.logs import SHORTEST_CUT, Log, LogFilter, fetch_logs_between, parse_log
+from zarathustra.chain.events.window import LogWindow
 from zarathustra.chain.recent_blocks import KEPT_BLOCKS, RecentBlocks
+from zarathustra.core.errors import Retry
 from zarathustra.core.slots import ARRIVAL_SECONDS, SLOT_SECONDS
 from zarathustra.core.types import Address, BlockNumber
 from zarathustra.operator.chain_state.head import BlockClock
@@ -66,6 +69,58 @@ async def test_results_equal_the_nodes_through_reorgs_gaps_and_missed_slots(scen
             number = BlockNumber(max(0, scene.head + 1 - depth))
             assert await scene.read(event, depth=depth) == await scene.read(event, depth=depth, from_node=True)
             assert await fetch_header(scene.cache, number) == await fetch_header(node, number)
+
+
+@on_full_cache
+async def test_log_window_follows_the_chain_through_reorgs_behind_lagging_nodes(scene: Scene) -> None:
+    random, node = Random(0), scene.node
+    window = LogWindow(scene.cache, LogFilter((OPENED[0],), (OPENED[1],)))
+    node.choose_lag = lambda: random.choice([0, 0, 0, 1])
+    cached_reads = 0
+    for _ in range(400):
+        if random.random() < 0.1:
+            depth = random.randint(1, 3)
+            del node.blocks[-depth:]
+            for _ in range(depth):
+                node.mine([random.choice([OPENED, FOREIGN])])
+        await scene.pass_slot(random.choice([OPENED, SETTLED, FOREIGN]))
+        await scene.cache.poll_head()  # the clock polls again if a block is late
+        node.calls.clear()
+        with suppress(Retry):  # a lagging node may fail a read, but must not falsify one
+            head = await fetch_head(scene.cache)
+            oldest = max(0, head.number - 20)
+            logs = await window.fetch(oldest, head)
+            cached_reads += not node.calls
+            mined = [parse_log(log) for block in node.blocks[oldest : head.number + 1] for log in block["logs"]]
+            assert logs == [log for log in mined if (log.address, *log.topics) == OPENED]
+    assert cached_reads > 50
+
+
+@on_full_cache
+async def test_node_that_lacks_a_block_does_not_make_it_seem_empty(scene: Scene) -> None:
+    await scene.pass_slot(OPENED)
+    scene.node.choose_lag = lambda: 1
+    with pytest.raises(Retry, match="lacks the last block"):
+        await scene.read(OPENED)
+    scene.node.choose_lag = lambda: 0
+    assert await scene.read(OPENED)
+
+
+@on_full_cache
+async def test_poll_of_a_lagging_node_does_not_lower_the_head(scene: Scene) -> None:
+    scene.node.choose_lag = lambda: 2
+    await scene.cache.poll_head()
+    assert (await fetch_head(scene.cache)).number == scene.head
+
+
+@on_full_cache
+async def test_log_that_the_node_marks_as_removed_for_a_moment_is_not_lost(scene: Scene) -> None:
+    await scene.pass_slot(OPENED)
+    (log,) = scene.node.blocks[-1]["logs"]
+    scene.node.blocks[-1]["logs"] = [log | {"removed": True}]
+    assert not await scene.read(OPENED)
+    scene.node.blocks[-1]["logs"] = [log]
+    assert await scene.read(OPENED)
 
 
 @on_full_cache

@@ -38,6 +38,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata import FORUM_LINK
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, fetch_listing, list_projects
 
 if TYPE_CHECKING:
@@ -231,7 +232,7 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
 
         measure = await fetch_measure(reader, ProjectId(project_id))
         return await follow(
-            fetch_state,
+            OncePerBlock(reader.rpc, fetch_state),
             describe=lambda found: _describe_change(*found, measure),
             is_done=lambda found: found[0].status in ends or found[1].phase.is_over,
             seconds=timeout,

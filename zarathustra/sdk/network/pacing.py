@@ -27,21 +27,32 @@ class OncePerBlock(Generic[T]):
     """
 
     def __init__(self, rpc: Rpc, fetch: Callable[[], Awaitable[T]], now_s: Callable[[], float] = time.time) -> None:
-        self._rpc = rpc
+        self._slots = SlotTimer(rpc, now_s)
         self._fetch = fetch
-        self._now_s = now_s
-        self._slot_block: Header | None = None
-        self._next_check = get_time() + FIRST_CHECK_SECONDS
         self._expires_at = float("-inf")
 
     async def __call__(self) -> T:
         if get_time() >= self._expires_at:
-            await self._check_for_slots()
-            wait = compute_wait(self._slot_block, self._now_s()) if self._slot_block else 0.0
+            wait = await self._slots.fetch_wait()
             expires_at = get_time() + wait  # before the read, during which a block may arrive
             self._result = await self._fetch()
             self._expires_at = expires_at
         return self._result
+
+
+class SlotTimer:
+    """Tells a polling loop when the next block is due. Every CHECK_SECONDS, it checks that the chain has slots."""
+
+    def __init__(self, rpc: Rpc, now_s: Callable[[], float] = time.time) -> None:
+        self._rpc = rpc
+        self._now_s = now_s
+        self._slot_block: Header | None = None
+        self._next_check = get_time() + FIRST_CHECK_SECONDS
+
+    async def fetch_wait(self) -> float:
+        """Return the seconds until the next slot's block is due, or 0 on a chain without Ethereum's slots."""
+        await self._check_for_slots()
+        return compute_wait(self._slot_block, self._now_s()) if self._slot_block else 0.0
 
     async def _check_for_slots(self) -> None:
         if get_time() < self._next_check or self._rpc.keeps_all_logs:  # a private chain may mine at any time

@@ -36,6 +36,7 @@ from zarathustra.sdk.competitions.entrant import entering
 from zarathustra.sdk.competitions.entrant.entering import GRACE_BLOCKS, Entrant, Position, register
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules, find_missing_tickets
 from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.sdk.network.pacing import SlotTimer
 from zarathustra.sdk.submissions.contributor import create_ticket
 from zarathustra.sdk.submissions.extending import extend
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -484,3 +485,15 @@ async def test_weaker_rules_are_announced_before_anything_is_saved_or_sent(conte
     with pytest.raises(InterruptedError, match="the host has it without paying"):
         await register(contest.entrant(0), contest.tickets(0), 1, BEST, notify=stop)
     assert not contest.tickets(0).path.exists()
+
+
+async def test_waiting_entrant_sleeps_until_the_next_slot_or_the_end_of_its_wait(contest, monkeypatch):
+    async def fetch_long_wait(_timer):
+        return 3_600
+
+    monkeypatch.setattr(SlotTimer, "fetch_wait", fetch_long_wait)
+    await contest.register(0, BEST)
+    positions = []
+    entrant = Entrant(contest.entrant(0), contest.tickets(0), contest.project_id, positions.append)
+    assert (await within(entrant.resume(until_final=True, seconds=1))).stage is Stage.REGISTERED
+    assert len(positions) <= 2

@@ -44,6 +44,7 @@ from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.registration import register as register  # noqa: PLC0414
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.pacing import SlotTimer
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
@@ -118,6 +119,7 @@ class Entrant:
         clock = asyncio.get_running_loop().time
         end, is_waiting = clock() + seconds, True  # until the chain has answered, a bond may be at stake
         is_staked = False
+        slots = SlotTimer(self._client.reader.rpc)
         while True:
             try:
                 entries = await self._fetch_entries()
@@ -138,10 +140,12 @@ class Entrant:
                 may_wait = (is_waiting or self._may_have_claimed) and clock() < end
                 if not may_wait or not self._report(error, is_staked=is_staked):
                     raise
+                await asyncio.sleep(POLL_SECONDS)
             else:
                 if self._finish_pass(entries, position, may_wait=is_waiting and clock() < end):
                     return position
-            await asyncio.sleep(POLL_SECONDS)
+                useful_wait = min(await slots.fetch_wait(), end - clock())
+                await asyncio.sleep(max(POLL_SECONDS, useful_wait))
 
     def _report(self, error: ZarathustraError, *, is_staked: bool) -> bool:
         """Report an error that waiting may cure, and return whether it is one."""

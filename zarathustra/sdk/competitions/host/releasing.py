@@ -13,6 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.pacing import OncePerBlock
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.store.endpoints import Endpoint, list_endpoints
@@ -138,7 +139,7 @@ class Release:
 
     async def _wait_for_check(self, number: int) -> Competition:
         """Wait until check `number` has ended. A node that lags behind the release is not mistaken for its end."""
-        answers = poll(self._fetch)
+        answers = poll(OncePerBlock(self._client.reader.rpc, self._fetch))
         while True:
             found = await anext(answers)
             if not isinstance(found, Retry) and found.details.checks >= number and found.phase is not Phase.CHECKING:

@@ -1,11 +1,11 @@
 """Measures an operator's site: RPC calls, provider credits, CPU time, memory, and the time from reveal to verdict.
 
-    python -m benchmarks.operator_site small idle --operators 3     # 25 minutes
-    python -m benchmarks.operator_site large                        # 15 minutes; adapters of distilgpt2, beside torch
-    python -m benchmarks.operator_site competition                  # 20 minutes
+    python -m benchmarks.operator_site small large idle --operators 3   # 30 minutes, of which `idle` takes 12
+    python -m benchmarks.operator_site competition                      # 20 minutes
 
 The services run as real processes with their default polling, on twelve-second blocks, behind a provider whose nodes
-lag. Tasks come one at a time. A single operator proposes and posts every task. Several share one evaluator service.
+lag. Tasks come one at a time. The large one is an adapter of distilgpt2, which plain torch scores too. A single
+operator proposes and posts every task. Several share one evaluator service, whose CPU time counts in full for a site.
 """
 
 import argparse
@@ -14,7 +14,7 @@ import os
 import sys
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -39,7 +39,8 @@ from tools import models
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.outcomes import SCORED
-from zarathustra.operator.chain_state.head import AWAKE_SECONDS, QUIET_BLOCKS
+from zarathustra.core.types import ProjectId
+from zarathustra.operator.chain_state.head import AWAKE_SLOT_SECONDS, QUIET_BLOCKS
 from zarathustra.runtime.settings import PREFIX
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import Client, open_reader
@@ -54,7 +55,7 @@ from zarathustra.telemetry.log import configure_logging
 
 BLOCK_SECONDS: Final = 12
 PERIOD_SECONDS: Final = 240  # for registrations, for claims, and for a turn
-IDLE_SECONDS: Final = QUIET_BLOCKS * BLOCK_SECONDS  # one cycle of all periodic reads
+IDLE_SECONDS: Final = QUIET_BLOCKS * BLOCK_SECONDS  # one cycle of the periodic reads, except those for metrics
 DAY: Final = 86_400
 MIB: Final = 1 << 20
 SITE: Final = ("performer", "validator", "aggregator", "gateway")  # an operator's services that read the chain
@@ -78,22 +79,25 @@ class Bench:
 async def measure(directory: Path, phases: Sequence[str], operators: int, tasks: int, large_project: Path) -> None:
     (work := directory / "work").mkdir()
     plan = await prepare(work) if "competition" in phases else None
-    score_in_torch = prepare_large_project(large_project) if "large" in phases else None
+    folders = {name: folder for name, folder in (("large", large_project), ("small", example.FOLDER)) if name in phases}
     async with open_bench(directory, operators, has_relayer=plan is not None) as bench:
+        async with report_phase("baselines", bench):
+            projects = await publish_projects(bench.account, folders)
+        if "large" in phases:
+            await settle_lone_task(bench, "large task", projects["large"], large_project, seed=0)
         if "small" in phases:
-            await settle_lone_tasks(bench, "small", example.FOLDER, tasks)
-        if score_in_torch is not None:
-            await settle_lone_tasks(bench, "large", large_project, tasks)
+            for number in range(1, tasks + 1):
+                await settle_lone_task(bench, f"small task {number}", projects["small"], example.FOLDER, seed=number)
         if plan is not None:
             async with report_phase("competition", bench):
                 await hold_competition(bench.devnet, plan, TicketFolder(work / "tickets"))
         if "idle" in phases:
             async with report_phase("until idle", bench):
-                await asyncio.sleep(AWAKE_SECONDS + 3 * BLOCK_SECONDS)
+                await asyncio.sleep(AWAKE_SLOT_SECONDS + 3 * BLOCK_SECONDS)
             async with report_phase("idle", bench):
                 await asyncio.sleep(IDLE_SECONDS)
-    if score_in_torch is not None:
-        print(f"\ntorch scores two large models in {score_in_torch() + score_in_torch():.1f} CPU seconds")
+    if "large" in phases:
+        print(f"\ntorch scores two large models in {measure_torch(large_project):.1f} CPU seconds")
 
 
 @asynccontextmanager
@@ -124,45 +128,55 @@ async def open_bench(directory: Path, operators: int, *, has_relayer: bool) -> A
             await cancel_all(background)
 
 
-def prepare_large_project(folder: Path) -> Callable[[], float]:
-    """Write the project unless `folder` has it. Return a function that times one of its models in torch."""
+def create_large_project(folder: Path) -> None:
+    from benchmarks.models import pretrained
+
+    os.environ.update(models.prepare_hub())
+    pretrained.measure_creation(folder, LARGE_MODEL, pretrained.MODELS[LARGE_MODEL])
+
+
+def measure_torch(folder: Path) -> float:
+    """Return the CPU seconds in which torch scores two loaded models of the large project, on one thread."""
     import torch
 
     from benchmarks.models import pretrained
 
-    os.environ.update(HF_HOME=str(models.HOME), OMP_NUM_THREADS="1")
-    if not folder.exists():
-        os.environ.update(models.prepare_hub())
-        pretrained.measure_creation(folder, LARGE_MODEL, pretrained.MODELS[LARGE_MODEL])
+    os.environ.update(HF_HOME=str(models.HOME))
     sys.path.insert(0, str(models.PACKAGES))
     torch.set_num_threads(1)
-    return pretrained.prepare_peer(folder, load_project(folder).artefacts)
+    score = pretrained.prepare_peer(folder, load_project(folder).artefacts)
+    return score() + score()
 
 
-async def settle_lone_tasks(bench: Bench, name: str, folder: Path, tasks: int) -> None:
-    """Publish a project, and submit each model after the last one's verdict. A task counts from its commit."""
-    account, reader = bench.account, bench.account.reader
-    project = await fit_to_network(reader, load_project(folder))
-    async with report_phase(f"{name} baseline", bench):
-        project_id = await publish_project(account, project.artefacts, project.terms)
-        await wait_for_project_open(reader, project_id)
+async def publish_projects(owner: Client, folders: Mapping[str, Path]) -> dict[str, ProjectId]:
+    """Publish a project from each folder, and wait until all are open."""
+    projects = {}
+    for name, folder in folders.items():
+        loaded = await asyncio.to_thread(load_project, folder)  # the provider runs in this event loop
+        project = await fit_to_network(owner.reader, loaded)
+        projects[name] = await publish_project(owner, project.artefacts, project.terms)
+    for project_id in projects.values():
+        await wait_for_project_open(owner.reader, project_id)
+    return projects
+
+
+async def settle_lone_task(bench: Bench, name: str, project_id: ProjectId, folder: Path, *, seed: int) -> None:
+    """Submit a variation of a project's baseline, and report the cost from its commit to its verdict."""
+    weights = bench.devnet.directory / "work" / f"{name}.safetensors"
+    perturb_weights(folder / INITIAL, weights, seed=seed)
     counted = replace(bench.devnet.network, rpc_urls=(bench.provider.get_url("contributor"),))
-    for number in range(1, tasks + 1):
-        weights = bench.devnet.directory / "work" / f"{name}-{number}.safetensors"
-        perturb_weights(folder / INITIAL, weights, seed=number)
-        async with report_phase(f"{name} task {number}", bench), open_reader(counted) as contributor:
-            index = await submit(account, project_id, weights)
-            revealed_at = time.monotonic()
-            submission = await wait_for_outcome(contributor, project_id, index)
-            waited = time.monotonic() - revealed_at
-        if submission.outcome not in SCORED:
-            raise RuntimeError(f"the model was not scored: {submission.outcome.name}")
-        blocks = {
-            type(seen.fact).__name__: seen.block_number or 0 for seen in await fetch_events(reader, project_id, index)
-        }
-        hourly_credits = compute_credits(bench.provider.calls["contributor"]) * 3_600 / waited
-        print(f"from reveal to verdict: {blocks['TaskSubmitted'] - blocks['TaskOpened']} blocks")
-        print(f"the contributor waited {waited:.0f} s, at {hourly_credits:,.0f} credits an hour", flush=True)
+    async with report_phase(name, bench), open_reader(counted) as contributor:
+        index = await submit(bench.account, project_id, weights)
+        revealed_at = time.monotonic()
+        submission = await wait_for_outcome(contributor, project_id, index)
+        waited = time.monotonic() - revealed_at
+    if submission.outcome not in SCORED:
+        raise RuntimeError(f"the model was not scored: {submission.outcome.name}")
+    events = await fetch_events(bench.account.reader, project_id, index)
+    blocks = {type(event.fact).__name__: event.block_number or 0 for event in events}
+    hourly_credits = compute_credits(bench.provider.calls["contributor"]) * 3_600 / waited
+    print(f"from reveal to verdict: {blocks['TaskSubmitted'] - blocks['TaskOpened']} blocks")
+    print(f"the contributor waited {waited:.0f} s, at {hourly_credits:,.0f} credits an hour", flush=True)
 
 
 def perturb_weights(source: Path, target: Path, *, seed: int) -> None:
@@ -270,12 +284,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Measure an operator's site.")
     parser.add_argument("phases", nargs="+", choices=("small", "large", "competition", "idle"))
     parser.add_argument("--operators", type=int, default=1)
-    parser.add_argument("--tasks", type=int, default=2, help="in each project, after its baseline")
+    parser.add_argument("--tasks", type=int, default=2, help="the number of small tasks")
     parser.add_argument("--large-project", type=Path, help="a folder that keeps the large project between runs")
     arguments = parser.parse_args()
     configure_logging("benchmark", level="WARNING")
     with TemporaryDirectory(prefix="site-") as temporary:
         large_project = arguments.large_project or Path(temporary, "large")
+        if "large" in arguments.phases and not large_project.exists():
+            create_large_project(large_project)
         asyncio.run(measure(Path(temporary), arguments.phases, arguments.operators, arguments.tasks, large_project))
 
 

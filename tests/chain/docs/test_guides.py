@@ -26,7 +26,7 @@ from tests.kit.pages import COMMAND, save_scripts
 from tests.kit.paths import ROOT
 from tests.kit.simnet.projects import TERMS
 from tests.kit.sizes import sizes
-from zarathustra import Zarathustra
+from zarathustra import ModuleRows, Zarathustra
 from zarathustra.cli.main import main
 from zarathustra.core.errors import Invalid
 from zarathustra.drafting.baselines.networks import build_random_parameters
@@ -142,12 +142,12 @@ def run_script(name: str) -> dict:
     """Run a script that imports its neighbours, in this process, and return its variables."""
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(Path.cwd())
-        for neighbour in ("model", "evaluator"):
+        for neighbour in ("model", "evaluator", "training"):
             patch.delitem(sys.modules, neighbour, raising=False)
         try:
             return runpy.run_path(name)
         finally:
-            for neighbour in ("model", "evaluator"):
+            for neighbour in ("model", "evaluator", "training"):
                 sys.modules.pop(neighbour, None)
 
 
@@ -172,13 +172,30 @@ def test_tutorial_leads_from_the_owners_module_to_a_champion_in_the_same_class(n
     torch.testing.assert_close(variables["solver"].state_dict(), torch.load("weights.pt"), rtol=0, atol=0)
 
 
-def test_readme_example_gives_the_owner_the_contributors_weights(network, capsys, monkeypatch):
+@pytest.fixture
+def readme(network, monkeypatch):
+    """The README's files, and the three variables that a local network prints."""
     save_network(replace(network, formats=OPT_IN_FORMATS), Path("all.json"))
     for name, file in {"NETWORK": "all.json", "KEY_FILE": "key.json", "KEY_PASSWORD_FILE": "password"}.items():
         monkeypatch.setenv(f"ZARATHUSTRA_{name}", file)
     keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
     save_scripts((ROOT / "README.md").read_text(encoding="utf-8"))
 
+
+@pytest.mark.usefixtures("readme")
+def test_readme_competition_opens_with_its_test_rows_hidden(network):
+    save_network(replace(network, formats=OPT_IN_FORMATS, upload_url=network.ipfs_api_url), Path("all.json"))
+
+    variables = run_script("competition.py")
+
+    project = variables["project"]
+    project.wait_until_open()
+    public = ModuleRows(project.pull_to("entry"))
+    assert len(public.training) + len(public.validation) == len(variables["train"]["label"])
+
+
+@pytest.mark.usefixtures("readme")
+def test_readme_example_gives_the_owner_the_contributors_weights(capsys):
     variables = run_script("market.py")
 
     assert "IMPROVED" in capsys.readouterr().out.splitlines()

@@ -68,7 +68,8 @@ class _Rebinder:
         arguments, keywords = self._find_replacements(positional), self._find_replacements(call.keywords)
         if not (arguments or keywords):
             return call
-        rebound = partial(*(positional | arguments).values(), **(call.keywords | keywords))
+        function, *args = (positional | arguments).values()
+        rebound = partial(function, *args, **(call.keywords | keywords))
         vars(rebound).update(vars(call) | self._find_replacements(vars(call)))
         return rebound
 

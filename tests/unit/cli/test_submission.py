@@ -16,8 +16,8 @@ from zarathustra.cli.contributor.submission import submission
 from zarathustra.cli.errors import describe_error
 from zarathustra.core.competition import Phase, Stage, TaskKind
 from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
 from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SubmissionIndex
 from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.network.config import NetworkFile, save_network

@@ -33,7 +33,7 @@ def train_with_trainer(model, **settings):
 def train_with_trl(model, **settings):
     transformers, trl, tokenizers, datasets = map(import_module, ("transformers", "trl", "tokenizers", "datasets"))
     words = tokenizers.Tokenizer(tokenizers.models.WordLevel({str(token): token for token in range(20)}, "0"))
-    tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=words, pad_token="0", eos_token="1")  # noqa: S106
+    tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=words, pad_token="0", eos_token="1")
     rows = datasets.Dataset.from_dict({"input_ids": IDS.tolist()})
     trl.SFTTrainer(model, trl.SFTConfig(**settings), train_dataset=rows, processing_class=tokenizer).train()
 

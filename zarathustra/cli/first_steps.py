@@ -53,7 +53,7 @@ FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
     "To take part in a class": {
         'account join "LINK"': "Sign in, and then submit as above. Or open the link in a browser."
     },
-    "To score models for fees, as an operator": {
+    "To earn fees, as an operator": {
         "operator init --network URL --domain NAME \\\n      --stake AMOUNT": ("Register, and configure the services."),
         "operator set-gateway FOLDER URL": "Tell other operators where you are.",
         "operator doctor FOLDER": "Check the running services.",

@@ -47,6 +47,7 @@ SUFFIXES = (".py", ".pyi", ".md", ".sol", ".proto", ".yaml", ".yml", ".json", ".
 OPERATORS_OWN = ("signing.json", "voting.json", "keeper.json", "deployment.json")
 EXAMPLES = frozenset(
     {
+        "winners-notes.txt",
         "data.safetensors",
         "model.safetensors",
         "base.safetensors",

@@ -9,17 +9,18 @@ from typing import Any, Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES
-from zarathustra.formats.module_state import ADAPTERS_NOTE, read_list_note
+from zarathustra.formats.module_state import ADAPTERS_NOTE
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.tensor_file import read_metadata
+from zarathustra.formats.tensor_file import read_list_note, read_metadata
 
 MODEL_NAME: Final = "base_model_name_or_path"
+EXPERTS: Final = "adapters"  # X-LoRA's setting: the paths from which it loads the adapters that it mixes
 HUB_NAME: Final = re.compile(r"(\w[\w.-]*/)?\w[\w.-]*", re.ASCII)
 INITIALIZATION: Final = "init_lora_weights"
 PLAIN_INITIALIZATIONS: Final = (True, False, "gaussian", "eva", "orthogonal")  # others, such as PiSSA, change the base
 # Contributors may change these settings. Any other one may change the outputs without changing a tensor's shape.
 FREE_SETTINGS: Final = (
-    *(MODEL_NAME, "revision", "auto_mapping", "peft_version", "task_type", "runtime_config"),  # labels
+    *(MODEL_NAME, EXPERTS, "revision", "auto_mapping", "peft_version", "task_type", "runtime_config"),  # labels
     *("inference_mode", "lora_dropout", "rank_dropout", "module_dropout", "init_weights", "eva_config"),  # training
     # These show in the names and shapes of the tensors, and have several spellings.
     *(
@@ -64,9 +65,20 @@ def describe_first_adapter(module: Any) -> bytes:
 
 def _encode_config(config: Any) -> bytes:
     settings = config.to_dict() | {"inference_mode": False}
-    if (name := settings.get(MODEL_NAME)) and (os.path.exists(name) or os.path.isabs(name)):
-        settings[MODEL_NAME] = None
+    if MODEL_NAME in settings:
+        settings[MODEL_NAME] = _hide_local_path(settings[MODEL_NAME])
+    if experts := settings.get(EXPERTS):
+        settings[EXPERTS] = {name: _hide_local_path(path) for name, path in experts.items()}
     return json.dumps(settings, default=_encode_setting, indent=1, sort_keys=True).encode()
+
+
+def _hide_local_path(name: str | None) -> str | None:
+    return None if name and (os.path.exists(name) or os.path.isabs(name)) else name
+
+
+def has_experts(config: bytes) -> bool:
+    """Return whether peft needs the folders of other adapters to build this one."""
+    return bool(parse_object(config, max_bytes=LINKED_FILES[ADAPTER_CONFIG]).get(EXPERTS))
 
 
 def _encode_setting(value: object) -> object:

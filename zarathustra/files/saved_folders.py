@@ -18,7 +18,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.state_dicts import to_real_array
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.metadata import ADAPTER_CONFIG
-from zarathustra.formats.module_state import LAYOUT_NOTE, read_list_note
+from zarathustra.formats.module_state import LAYOUT_NOTE
+from zarathustra.formats.tensor_file import read_list_note
 from zarathustra.telemetry.user_warnings import warn_user
 
 ADAPTER_FILE: Final = "adapter_model.safetensors"

@@ -122,11 +122,12 @@ def list_attributes(module: Any) -> dict[str, Any]:
         for name, value in (*vars(part).items(), *part.named_buffers(recurse=False, remove_duplicate=False))
         if name not in TORCH_TABLES
     }
-    saved = dict(_iter_tensors(module.state_dict()))
+    saved = dict(_iter_tensors(module.state_dict(keep_vars=True)))
+    saved_ids = set(map(id, saved.values()))  # a plain list may repeat layers that the module has registered
     return {
         name: one
         for name, one in _iter_tensors(held)
-        if name not in saved and NAME.fullmatch(name) and not isinstance(one, np.generic)
+        if name not in saved and id(one) not in saved_ids and NAME.fullmatch(name) and not isinstance(one, np.generic)
     }
 
 
@@ -140,7 +141,7 @@ def _iter_tensors(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str,
         for key, item in value.items() if isinstance(value, Mapping) else enumerate(value):
             yield from _iter_tensors(item, (*path, str(key)))
     elif hasattr(type(value), "named_modules"):  # a layer in a plain list
-        yield from _iter_tensors(value.state_dict(), path)
+        yield from _iter_tensors(value.state_dict(keep_vars=True), path)
 
 
 def to_real_array(values: Any) -> NDArray[Any]:

@@ -1,9 +1,7 @@
 """The parts of `architecture/4` that describe the owner's torch module: its tensors, inputs and outputs."""
 
-import json
 import re
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from math import prod
 from typing import Final
@@ -14,7 +12,6 @@ from zarathustra.formats.nodes import parse_count
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.operations import MAX_RANK
 from zarathustra.formats.strict_json import expect_list, expect_object, validate_keys
-from zarathustra.formats.tensor_file import read_metadata
 
 ROLES: Final = ("parameter", "buffer", "attribute")  # an attribute is any tensor that a state dict lacks
 PARAMETER, BUFFER, ATTRIBUTE = ROLES
@@ -61,14 +58,6 @@ class BatchType:
 
     shape: Shape
     dtype: str = "float32"
-
-
-def read_list_note(base: bytes, name: str) -> list[object] | None:
-    """Return a note of a base, or None if it is missing or malformed. Operators accept any text under its name."""
-    with suppress(Invalid, KeyError, ValueError, RecursionError):
-        if isinstance(entries := json.loads(read_metadata(base)[name]), list):
-            return entries
-    return None
 
 
 def parse_state(weights: object, fixed: object) -> tuple[tuple[StateTensor, ...], tuple[StateTensor, ...]]:

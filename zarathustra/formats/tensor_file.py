@@ -12,6 +12,7 @@ tensors. It also rejects everything that the library rejects, so other tools can
 
 import json
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from math import prod
 from typing import Any
@@ -71,6 +72,14 @@ def read_tensors(
 def read_metadata(raw: bytes) -> dict[str, str]:
     """Return a file's `__metadata__`. Raises Invalid(BAD_HEADER)."""
     return _parse_metadata(_split_header_and_data(raw)[0].get("__metadata__", {}))
+
+
+def read_list_note(raw: bytes, name: str) -> list[object] | None:
+    """Return a JSON list from a file's metadata, or None if it is missing or malformed. Operators accept any text."""
+    with suppress(Invalid, KeyError, ValueError, RecursionError):
+        if isinstance(entries := json.loads(read_metadata(raw)[name]), list):
+            return entries
+    return None
 
 
 def add_metadata(raw: bytes, entries: Mapping[str, str]) -> bytes:

@@ -21,9 +21,10 @@ class Net(nn.Module):
         super().__init__()
         self.frequencies = [torch.randn(4, 8)]
         self.head = nn.Sequential(nn.BatchNorm1d(8), nn.Linear(8, 2))
+        self.stages = [self.head]  # the same weights again, outside the state dict
 
     def forward(self, x):
-        return self.head((x @ self.frequencies[0]).sin())
+        return self.stages[0]((x @ self.frequencies[0]).sin())
 """
 
 
@@ -120,6 +121,12 @@ def build_with_new_tokens():
     model.config.save_pretrained(checkpoint)
     model.resize_token_embeddings(22, mean_resizing=False)
     return model
+
+
+def build_same_llama():
+    with torch.random.fork_rng(devices=[]):
+        torch.manual_seed(0)
+        return LLAMA()
 
 
 def wrap(method="LORA", adapter_name="default", **settings):
@@ -221,5 +228,6 @@ PEFT_METHODS |= {
     method: Kind(LLAMA, PEFT_METHODS[method].adapt, output="model(x, task_ids=0 * x[:, 0]).logits", needs_call=True)
     for method in ("POLY", "MULTITASK_PROMPT_TUNING")
 }
+PEFT_METHODS["ADAMSS"] = Kind(build_same_llama, PEFT_METHODS["ADAMSS"].adapt)  # its shapes depend on the base's values
 PEFT_METHODS["XLORA"] = Kind(LLAMA, mix_experts)
 KINDS = WITHOUT_LIBRARIES | FROM_LIBRARIES | PEFT_METHODS

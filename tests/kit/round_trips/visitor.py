@@ -11,12 +11,12 @@ from pathlib import Path
 import torch
 
 
-def follow_card(name, folder, inputs):
+def follow_card(name, folder, inputs, rows):
     kind, x, outputs = import_module("models").KINDS[name], torch.tensor(inputs), {}
     for code in re.findall(r"```python\n(.*?)```", Path(folder, "README.md").read_text(), re.DOTALL):
         torch.manual_seed(3)  # nobody else has these random weights
         if "onnxruntime" in code:
-            outputs["onnx"] = run(code, folder=folder)(x)
+            outputs["onnx"] = run(code, folder=folder)(rows)
         elif "base_model" in code:
             outputs["torch"] = kind.run(run(code, folder=folder, base_model=kind.build_base()), x)
         else:

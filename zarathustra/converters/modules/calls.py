@@ -21,6 +21,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.nodes import MAX_OUTPUTS
 
 LEAVES_TORCH: Final = (Tensor.numpy, Tensor.tolist, Tensor.__array__)
+# The engine has no sparse tensors, so one with trainable values is traced as a dense one, on which these would fail.
+DENSE_FORMS: Final[Mapping[object, Callable[..., Any]]] = {Tensor.coalesce: lambda x: x, Tensor._nnz: Tensor.numel}
 
 
 def call_module(module: nn.Module, batch: Sequence[Tensor], *modes: AbstractContextManager[Any]) -> list[Tensor]:
@@ -106,6 +108,10 @@ class WholeCalls(TorchFunctionMode):
         tracer, options = self._tracer, kwargs or {}
         if func is nn.functional.one_hot:
             return self._encode_one_hot(*args, **options)
+        if func is torch.sparse_coo_tensor and len(args) == 3 and tracer.elements.is_traced(args[1]):
+            return _build_dense(*args)
+        if func in DENSE_FORMS and args[0].layout == torch.strided:
+            return DENSE_FORMS[func](*args)
         if func in LEAVES_TORCH and tracer.elements.is_traced(args[0]):
             raise RefusalError(func.__name__, BRANCHING)
         if func in (torch.lstm, torch.gru, torch.rnn_tanh):
@@ -122,3 +128,8 @@ class WholeCalls(TorchFunctionMode):
         if num_classes < 0 and self._tracer.elements.is_traced(codes):
             raise RefusalError("one_hot", "its size depends on the data. Pass `num_classes`")
         return (codes.unsqueeze(-1) == torch.arange(int(codes.max()) + 1 if num_classes < 0 else num_classes)).long()
+
+
+def _build_dense(indices: Tensor, values: Tensor, shape: Sequence[int]) -> Tensor:
+    positions = tuple(torch.as_tensor(indices).long())
+    return torch.zeros(shape, dtype=values.dtype).index_put(positions, values, accumulate=True)

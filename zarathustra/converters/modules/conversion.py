@@ -1,7 +1,8 @@
 """Traces a torch module, and writes the three files of an `architecture/4` or `architecture/5`."""
 
-from collections.abc import Mapping, Sequence
-from contextlib import AbstractContextManager
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -30,6 +31,7 @@ from zarathustra.converters.modules.state import (
 from zarathustra.converters.modules.storage import Document, TracedModule, encode_module, require_size
 from zarathustra.converters.modules.tracer import Tracer
 from zarathustra.converters.modules.verification import (
+    MIXES_ROWS,
     build_test_batch,
     encode_own_weights,
     require_independent_rows,
@@ -39,6 +41,7 @@ from zarathustra.converters.onnx.optimization import apply_rule
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.adapters import list_adapters
 from zarathustra.files.state_dicts import to_real_array
 from zarathustra.formats.architecture import (
     MAX_INPUTS,
@@ -74,7 +77,7 @@ def convert_module(
     Invalid if operators cannot compute the module. For an unsupported call, the message quotes its line. `notes` go
     into the base's metadata. The result has the first of `formats` that can hold it.
     """
-    with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
+    with torch.random.fork_rng(devices=[]), torch.inference_mode(False), _suggesting_lora(module):
         torch.default_generator.manual_seed(0)
         own = _prepare(module)
         batch = build_test_batch(own, _read_example(example, own))
@@ -82,6 +85,21 @@ def convert_module(
         architecture = parse_architecture(raw)
         verify(own, batch, architecture, base)
     return ConvertedModule(raw, encode_own_weights(own, architecture), base)
+
+
+@contextmanager
+def _suggesting_lora(module: nn.Module) -> Iterator[None]:
+    """Add a way out to a refusal that may concern peft's code, which the owner cannot rewrite."""
+    try:
+        yield
+    except Invalid as error:
+        if not isinstance(error, RefusalError) and error.message != MIXES_ROWS:
+            raise
+        methods = {json.loads(config).get("peft_type") for config in list_adapters(module)} - {"LORA", None}
+        if not methods:
+            raise
+        advice = f"If peft's method {min(methods)} is the cause, choose another one, such as LoRA"
+        raise Invalid(error.reason, f"{error.message}. {advice}", **error.details) from error
 
 
 def _prepare(module: nn.Module) -> nn.Module:

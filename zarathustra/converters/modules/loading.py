@@ -15,9 +15,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import require_same_adapters
 from zarathustra.files.state_dicts import list_attributes, match_names, to_real_array
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture, parse_architecture
-from zarathustra.formats.module_state import CALL_NOTE, PROBES_NOTE, read_list_note
+from zarathustra.formats.module_state import CALL_NOTE, PROBES_NOTE
 from zarathustra.formats.parameters import iter_fixed_state, parse_trained
-from zarathustra.formats.tensor_file import read_metadata
+from zarathustra.formats.tensor_file import read_list_note, read_metadata
 from zarathustra.scoring.equivalent import restore_tensor
 
 OTHER_FUNCTION = (
@@ -37,7 +37,8 @@ def load_weights(module: nn.Module, architecture: bytes, weights: bytes, base: b
     if not parsed.weights:
         raise Invalid(Reason.BAD_FORMAT, f"the project is not an {ARCHITECTURE_4}: use `zarathustra.to_torch`")
     trained = parse_trained(parsed, weights)
-    stored = {one: trained[one.name] for one in parsed.weights} | dict(iter_fixed_state(parsed, base))
+    # The weights come last, because a fixed attribute may share their memory.
+    stored = dict(iter_fixed_state(parsed, base)) | {one: trained[one.name] for one in parsed.weights}
     require_same_adapters(module, base)
     require_initialized(module)
     targets = match_names(module.state_dict(keep_vars=True), parsed, list_attributes(module))
@@ -60,8 +61,8 @@ def _drop_caches(module: nn.Module) -> None:
 
 def _computes_other_function(module: nn.Module, architecture: Architecture, weights: bytes, base: bytes) -> bool:
     is_equivalent_module = isinstance(getattr(module, "architecture", None), Architecture)
-    if CALL_NOTE not in read_metadata(base):
-        return differs_from_project(module, architecture, weights, base)
+    if CALL_NOTE not in read_metadata(base) and differs_from_project(module, architecture, weights, base):
+        return True
     probes = read_list_note(base, PROBES_NOTE) or []
     return not is_equivalent_module and fails_probes(module, architecture.weights, probes)
 

@@ -1,6 +1,6 @@
 """Checks that operators will compute what the owner's module does, on varied inputs and for any weights."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -124,10 +124,18 @@ def differs_from_project(module: nn.Module, architecture: Architecture, weights:
         torch.default_generator.manual_seed(0)
         dtypes = {"float32": get_float_type(module), "int64": torch.int64, "bool": torch.bool}
         batch = [torch.rand(ROWS, *one.shape).to(dtypes[one.dtype]) for one in architecture.takes]
-        expected, limits = _compute_reference(copy_for_evaluation(module), batch)
+        own = copy_for_evaluation(module)
+        own.register_forward_hook(_keep_tensors)
+        expected, limits = _compute_reference(own, batch)
         found = _run_engine(architecture, weights, base, batch)
         return found.shape != expected.shape or bool(_find_errors(found, expected, limits).any())
     return False
+
+
+def _keep_tensors(_module: nn.Module, _inputs: object, result: object) -> object:
+    """Drop other objects from a result, such as a key-value cache that the owner had switched off."""
+    items = list(result.values()) if isinstance(result, Mapping) else result
+    return [item for item in items if isinstance(item, Tensor)] if isinstance(items, tuple | list) else result
 
 
 def _run_engine(architecture: Architecture, weights: bytes, base: bytes, batch: Sequence[Tensor]) -> Array:

@@ -14,7 +14,7 @@ from zarathustra.converters.modules.probes import describe_call, observe_calls, 
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.patched_methods import view_as
 from zarathustra.core.errors import Invalid
-from zarathustra.files.adapters import MODEL_NAME, describe_adapter, describe_first_adapter, list_adapters
+from zarathustra.files.adapters import MODEL_NAME, describe_adapter, describe_first_adapter, has_experts, list_adapters
 from zarathustra.files.saved_folders import encode_layout, explain_unusable_folder
 from zarathustra.formats.architecture import MODULE_FORMATS, parse_architecture
 from zarathustra.formats.metadata import ADAPTER_CONFIG
@@ -43,7 +43,8 @@ def convert_with_notes(
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
             observed[LAYOUT_NOTE] = encode_layout(layout)
-        if not is_plain:
+        # Clients compare a plain module with the graph, but only on the token 0, because they know no valid others.
+        if not is_plain or any(taken.dtype == "int64" for taken in architecture.takes):
             batch = [torch.as_tensor(rows[[0, -1]]) for rows in example]
             calls = [describe_call("", method, batch[:inputs], {})] if method else []
             observed[PROBES_NOTE] = record_probes(module, architecture.weights, calls + observe_calls(view, batch))
@@ -85,4 +86,6 @@ def check_saving(module: nn.Module, converted: ConvertedModule) -> list[str]:
         warnings.append(
             f"Your base model has no public name. Set {MODEL_NAME} in {ADAPTER_CONFIG}, so that contributors find it."
         )
+    if adapter and has_experts(adapter):
+        warnings.append("peft needs your experts' folders. Contributors who lack them must train with `load_module`.")
     return warnings

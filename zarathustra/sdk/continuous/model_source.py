@@ -3,6 +3,7 @@
 import ast
 import inspect
 import linecache
+import re
 import symtable
 import sys
 import warnings
@@ -10,6 +11,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from pprint import pformat
 from textwrap import indent
 from types import FunctionType
 from typing import Any, Final
@@ -123,7 +125,7 @@ def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapp
     definitions = {name: _define_function(name, function) for name, function in named.items()}
     files = {kind: Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or "") for kind in classes}
     own = [path for kind, path in files.items() if path.is_file() and not _is_installed(kind.__module__, path)]
-    listing = indent(f"The project's model has these layers:\n{module!r}\n", "# ")
+    listing = indent(f"The project's model has these layers:\n{module!r}\n{_describe_configs(module)}", "# ")
     published = [path for path in own if path in (own[0], *map(files.get, [call, *helpers]))]
     needed = {path: {kind.__name__ for kind in files if files[kind] == path} for path in published}
     for helper, definition in zip(helpers, definitions.values(), strict=True):
@@ -131,6 +133,25 @@ def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapp
             needed[files[helper]].update(*map(_list_global_names, ast.parse(definition).body))
     sources = [_extract_definitions(read_own_file(path), names) for path, names in needed.items()]
     return "\n\n\n".join([*sources, *filter(None, definitions.values()), listing]).lstrip()
+
+
+def _describe_configs(module: torch.nn.Module) -> str:
+    """List the configs of transformers, because the layers do not show settings such as the number of heads."""
+    config: Any = getattr(module, "config", None)
+    if not hasattr(config, "to_diff_dict"):
+        return "".join(dict.fromkeys(map(_describe_configs, module.children())))
+    return f"Its {type(config).__name__} has these settings:\n{pformat(_select_settings(config), compact=True)}\n"
+
+
+def _select_settings(config: Any) -> dict[str, object]:
+    """Return the settings that a config's class declares, without paths, labels or whatever else a user has added."""
+    declared, settings = inspect.signature(type(config)).parameters, dict[str, object]()
+    for name, value in config.to_diff_dict().items():
+        if hasattr(nested := getattr(config, name, None), "to_diff_dict"):
+            settings[name] = _select_settings(nested)
+        elif name in declared and name not in ("id2label", "label2id") and not re.search(r"[/\\]", str(value)):
+            settings[name] = value
+    return settings
 
 
 def _get_definition(function: object) -> Any:

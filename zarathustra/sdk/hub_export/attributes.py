@@ -16,10 +16,19 @@ def restore(model: torch.nn.Module, folder: str) -> None:
         for key in name.split("."):
             target = _get_child(target, key)
         if isinstance(target, torch.Tensor):
-            stored = values if target.layout == torch.strided else values.to_sparse(layout=target.layout)
-            target.data = stored.to(target)
+            _overwrite(target, values.to(target))
         elif target is not None and (target != values.numpy()).any():  # an equal array may be read-only
             target[...] = values.numpy()
+
+
+@torch.no_grad()
+def _overwrite(target: torch.Tensor, values: torch.Tensor) -> None:
+    if target.layout != torch.strided:
+        target.copy_(values.to_sparse(layout=target.layout))
+    elif 0 in target.stride():  # an expanded tensor cannot be written in place
+        target.data = values
+    else:
+        target.copy_(values)
 
 
 def _get_child(parent: Any, key: str) -> Any:

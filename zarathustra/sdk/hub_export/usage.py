@@ -26,11 +26,13 @@ ADAPTER_NOTE: Final = (
     "`frozen.safetensors`. They can differ from the Hub's, for example if the checkpoint lacks a layer."
 )
 
+# The weights come last, because an attribute may share their memory.
 ATTRIBUTES_CODE: Final = """\
 import runpy
 
-{code}
-runpy.run_path(f"{{folder}}/attributes.py")["restore"](model, folder)  # the tensors that a state dict lacks"""
+{setup}
+runpy.run_path(f"{{folder}}/attributes.py")["restore"](model, folder)  # the tensors that a state dict lacks
+{load}"""
 
 ONNX_CODE: Final = """\
 import numpy

@@ -13,7 +13,14 @@ from safetensors.numpy import save
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.adapters import HUB_NAME, MODEL_NAME, read_settings, require_same_settings, to_saved_name
+from zarathustra.files.adapters import (
+    HUB_NAME,
+    MODEL_NAME,
+    has_experts,
+    read_settings,
+    require_same_settings,
+    to_saved_name,
+)
 from zarathustra.files.saved_folders import ADAPTER_FILE, explain_unusable_folder, read_layout
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
 from zarathustra.formats.module_state import ATTRIBUTE, BatchType, StateTensor
@@ -50,7 +57,7 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         return _copy_graph(artefacts)
     state, recorded = _read_state(artefacts), read_settings(artefacts.base)
     saved = {tensor: values for tensor, values in state.items() if tensor.role != ATTRIBUTE}
-    if recorded and not _has_second_adapter(list(_by_name(saved))):
+    if recorded and not has_experts(recorded) and not _has_second_adapter(list(_by_name(saved))):
         # The owner may have added the base model's name to the published file.
         model = _convert_adapter(artefacts, saved, artefacts.attachments.get(ADAPTER_CONFIG) or recorded)
     else:
@@ -151,7 +158,8 @@ def _add_attributes(model: ModelFiles, attributes: State) -> ModelFiles:
         "attributes.safetensors": _encode(_by_name(attributes)),
         "attributes.py": package_files(__package__).joinpath("attributes.py").read_bytes(),
     }
-    return replace(model, files={**model.files, **files}, code=usage.ATTRIBUTES_CODE.format(code=model.code))
+    setup, _, load = model.code.rpartition("\n")
+    return replace(model, files={**model.files, **files}, code=usage.ATTRIBUTES_CODE.format(setup=setup, load=load))
 
 
 def _add_onnx(model: ModelFiles, artefacts: Artefacts) -> ModelFiles:

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 from importlib import import_module
+from tempfile import gettempdir
 
 import numpy as np
 import pytest
@@ -15,7 +16,7 @@ import zarathustra
 from tests.kit import module_competitions
 from tests.kit.continuous import create, run_submission
 from tests.kit.round_trips import visitor
-from tests.kit.round_trips.models import FROM_LIBRARIES, KINDS, PEFT_METHODS, WITHOUT_LIBRARIES
+from tests.kit.round_trips.models import FROM_LIBRARIES, KINDS, PEFT_METHODS, WITHOUT_LIBRARIES, build_transformer
 from tools.models import PACKAGES
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.module_state import ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE
@@ -37,14 +38,14 @@ def evaluate(model, rng):
     x = {inputs}
     return ({output} - 1) ** 2
 """
-INCOMPLETE_FOLDERS = {"own saving without buffers", "lora over batch norm", "P_TUNING"}
-REFUSALS = {}
+INCOMPLETE_FOLDERS = {"own saving without buffers", "lora over batch norm", "P_TUNING", "CARTRIDGE"}
+REFUSALS = {"CPT": "projection_mask.*such as LoRA"}
 
 
 @pytest.fixture(scope="module")
 def follow_card():
-    def request(name, folder, x):
-        print(json.dumps([name, str(folder), x.tolist()]), file=child.stdin, flush=True)
+    def request(name, folder, x, rows):
+        print(json.dumps([name, str(folder), x.tolist(), rows.tolist()]), file=child.stdin, flush=True)
         response = json.loads(child.stdout.readline())
         assert "error" not in response, response["error"]
         return response
@@ -95,6 +96,7 @@ def check_round_trip(name, create_project, root, follow_card):
     draft = create_project(root, kind)
     files = load_artefacts(root / "project")
     architecture = files.spec.fixed_architecture
+    assert f"{gettempdir()}/" not in str([read_metadata(files.base), files.attachments]), "a local path is published"
 
     write_folder(root / "entry", name_files(files))
     model = zarathustra.load_champion(kind.build(), root / "entry")
@@ -109,7 +111,8 @@ def check_round_trip(name, create_project, root, follow_card):
         with pytest.raises(zarathustra.Invalid, match="Submit the module itself"):
             encode_weights(entry, architecture, files.base)
         entry = model
-    assert_same(run_submission(root, entry, x.numpy()).copy(), "scored")
+    rows = x.reshape(-1, *architecture.takes[0].shape)  # Lily mixes its batch, so a whole call is one row
+    assert_same(run_submission(root, entry, rows.numpy()).copy(), "scored")
 
     weights = encode_weights(entry, architecture, files.base)
     for release, base in {"new": files.base, "0.8.0": as_published_by_0_8(files.base)}.items():
@@ -120,7 +123,7 @@ def check_round_trip(name, create_project, root, follow_card):
 
         exported = convert_champion(champion)
         write_folder(hub, {**exported.files, "README.md": "\n\n".join(describe_use(exported)).encode()})
-        outputs = follow_card(name, hub, x)
+        outputs = follow_card(name, hub, x, rows)
         for way in ("torch", "onnx"):
             assert_same(outputs[way], f"exported for {way} from {release}")
 
@@ -149,6 +152,24 @@ class TestLibraries:
         torch.manual_seed(0)
         with pytest.raises(zarathustra.Invalid, match=REFUSALS[name]):
             create_continuous(tmp_path, KINDS[name])
+
+    def test_number_of_heads_is_published_and_checked_behind_the_owners_loss(self, tmp_path):
+        torch.manual_seed(0)
+        owners = build_transformer("GPT2LMHeadModel", name_or_path="/home/private", api_key="private")
+        data, test = ({"input_ids": torch.randint(20, (n, 8)), "label": torch.arange(n) % 2} for n in (300, 1000))
+
+        def loss(logits, label):
+            return module_competitions.cross_entropy(logits[:, -1], label)
+
+        module_competitions.create(tmp_path, module=owners, data=data, test=test, loss=loss)
+
+        source = (tmp_path / "model.py").read_text()
+        assert "'n_head': 2" in source
+        assert "private" not in source
+        assert "model.onnx" not in convert_champion(load_artefacts(tmp_path)).files
+        zarathustra.load_champion(build_transformer("GPT2LMHeadModel", attn_implementation="eager"), tmp_path)
+        with pytest.warns(UserWarning, match="returns other outputs"):
+            zarathustra.load_champion(build_transformer("GPT2LMHeadModel", num_attention_heads=4), tmp_path)
 
     def test_every_method_of_peft_has_a_case(self):
         assert {method.value for method in import_module("peft").PEFT_TYPE_TO_CONFIG_MAPPING} == set(PEFT_METHODS)

@@ -1,6 +1,7 @@
 """With the notes in a base, clients read saved folders, check inner adapters, and notice another class."""
 
 import json
+from collections import OrderedDict
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -89,6 +90,25 @@ def test_other_activation_is_noticed_behind_the_owners_call(call):
         load_weights(same, *champion)
     with pytest.warns(UserWarning, match="returns other outputs"):
         load_weights(Decoder(nn.GELU), *champion)
+
+
+def test_other_activation_is_noticed_if_only_the_contributor_returns_a_cache():
+    files = convert(nn.Sequential(OrderedDict(body=build_layers())))
+
+    load_weights(Decoder(nn.SiLU), *files)
+    with pytest.warns(UserWarning, match="returns other outputs"):
+        load_weights(Decoder(nn.GELU), *files)
+
+
+def test_other_activation_is_noticed_if_the_token_zero_hides_it():
+    def build(activation):
+        return nn.Sequential(nn.Embedding(9, 4, padding_idx=0), activation())
+
+    files = convert_with_notes(build(nn.SiLU), [torch.arange(9).reshape(3, 3)], method="", inputs=1)
+
+    load_weights(build(nn.SiLU), *files)
+    with pytest.warns(UserWarning, match="returns other outputs"):
+        load_weights(build(nn.GELU), *files)
 
 
 def test_loading_drops_caches_and_keeps_the_mode():

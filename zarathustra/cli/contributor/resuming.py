@@ -237,7 +237,8 @@ async def follow_submission(
         await send_saved_note(client, tickets, entered.ticket, index, notify)
         if progress.reward and client.reader.network.relayers:
             command = f"zarathustra submission write-up {project_id} FILE"
-            notify(Notice("share", f"`{command}` publishes your method, and {NAME_HINT}"))
+            effect = "replaces your note" if steps.document.get("is_note_stored") else "publishes your method"
+            notify(Notice("share", f"`{command}` {effect}, and {NAME_HINT}"))
     elif wait is None:
         steps.add("then run", f"zarathustra submission watch {project_id} {index}")
         if client.reader.deployment.get_release(project_id).protects_contributors:

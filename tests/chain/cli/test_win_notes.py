@@ -12,6 +12,7 @@ from markdown_it import MarkdownIt
 
 from services.relayer import win_notes
 from tests.chain.cli.test_continuous import run  # noqa: F401  a fixture
+from tests.chain.sdk.submissions.test_full_queue import Queue
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OWNER, Verdict
 from tests.kit.command_line import open_api, run_command
 from tests.kit.line_project import GOAL, build_artefacts, build_model
@@ -143,7 +144,7 @@ async def test_relayer_keeps_nothing_for_those_who_do_not_win(world, running, ma
     assert running.relayer.context.database.read("SELECT * FROM win_notes") == []
 
 
-async def test_note_that_cannot_be_stored_only_warns_and_is_sent_again(world, running):
+async def test_note_that_cannot_be_stored_only_warns_and_is_sent_again(world, running, monkeypatch):
     world.use_relayers()
     assert "control character" in await world.run(f"{SUBMIT} --note '\x1b[2J'")
     assert "lists no relayer" in await world.run(f"{SUBMIT} --note Adam")
@@ -151,8 +152,12 @@ async def test_note_that_cannot_be_stored_only_warns_and_is_sent_again(world, ru
         broken.is_down = True
         world.use_relayers(broken.url)
         assert "Your note is not stored" in await world.run("submission resume")
+    with monkeypatch.context() as patch:
+        patch.setattr("zarathustra.relaying.win_notes.WIN_NOTES_PATH", "projects/{}/unknown")  # as it is to 0.8.0
+        world.use_relayers(running.url)
+        with pytest.raises(Invalid, match="must be upgraded"):
+            await asyncio.to_thread(open_api(world.folder, "ada").project(2).attach_write_up, "Muon")
     await world.win()
-    world.use_relayers(running.url)
     await world.run("submission resume --wait")
     assert (await world.ask("submission show 2 1"))["note"]["text"] == "Adam"
 
@@ -184,3 +189,10 @@ async def test_baseline_and_empty_withdrawal_are_explained_plainly(world):
     refusal = await world.run("account withdraw", status=1)
     assert "nothing to withdraw" in refusal
     assert "NothingToWithdraw" not in refusal
+
+
+async def test_quote_says_that_the_queue_is_full(world, market):
+    queue = Queue(market, 2, world.folder)
+    for _ in range((await market.reader.fetch_limits()).max_pending):
+        await queue.add_rival()
+    assert "queue full, with" in await world.run("submission quote 2")

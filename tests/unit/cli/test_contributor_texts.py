@@ -31,6 +31,7 @@ def test_missing_scipy_is_no_reason_to_try_again():
 )
 def test_each_kind_of_chain_names_its_source_of_eth(chain_id, source):
     assert source in explain_funding(chain_id, is_private=False)
+    assert "network admit" in explain_funding(chain_id, is_private=True)
 
 
 def test_wins_left_start_with_the_certain_number():

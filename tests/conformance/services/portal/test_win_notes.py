@@ -76,9 +76,9 @@ async def test_only_a_standing_winners_own_note_is_shown_and_stays_text(tmp_path
 
 async def test_page_and_brief_lead_a_newcomer_and_totals_include_withheld_rewards(tmp_path):
     chain, store = await build_win()
-    async with open_site(tmp_path, chain, store=store, private_network=True) as site:
+    async with open_site(tmp_path, chain, store=store) as site:
         for path in ("/projects/1", "/projects/1/brief.md"):
-            for text in (",solvers] @ ", "config init --network", "network admit", "read it without paying"):
+            for text in (",solvers] @ ", "config init --network", "account send", "read it without paying"):
                 await site.wait_for(path, text)
         await site.wait_for("/projects/1/manage", "of it is still withheld")
         for path in ("/", "/projects/1/manage"):

@@ -7,7 +7,10 @@ from safetensors.torch import load_file
 
 model.load_state_dict(load_file(f"{folder}/model.safetensors"))"""
 STATE_DICT_NOTE: Final = "For PyTorch, `model` must be a new instance of the owner's class."
-SOURCE_NOTE: Final = " `model.py` describes it. Nobody has checked that file, so read it before you import it."
+SOURCE_NOTE: Final = (
+    " `model.py` describes the owner's model. Use the same settings, such as the activation or the number of heads, "
+    "because loading checks only names and shapes. Nobody has checked that file, so read it before you import it."
+)
 
 # `PeftModel.from_pretrained` would skip tensors that it does not expect, and would keep the base's own weights.
 ADAPTER_CODE: Final = """\
@@ -17,7 +20,9 @@ from safetensors.torch import load_file
 config = peft.PeftConfig.from_pretrained(str(folder))
 {build}
 state = load_file(f"{{folder}}/frozen.safetensors") | load_file(f"{{folder}}/trained.safetensors")
-assert not model.load_state_dict(state, strict=False).unexpected_keys, "this is not the owner's base model\""""
+assert not model.load_state_dict(state, strict=False).unexpected_keys, "this is not the owner's base model"
+loaded = {{tensor for name, tensor in model.state_dict(keep_vars=True).items() if name in state}}
+assert loaded.issuperset(model.parameters()), "this base model has more layers than the owner's\""""
 WRAP: Final = "model = peft.get_peft_model(base_model, config)"
 WRAP_WITH_ENCODER: Final = f"config.inference_mode = False  # otherwise peft leaves out the prompt's encoder\n{WRAP}"
 INJECT: Final = "model = peft.inject_adapter_in_model(config, base_model)"

@@ -62,6 +62,8 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         model = _convert_adapter(artefacts, saved, artefacts.attachments.get(ADAPTER_CONFIG) or recorded)
     else:
         model = _convert_module(artefacts, saved)
+    if source := artefacts.attachments.get(MODEL_SOURCE):
+        model = replace(model, files={**model.files, MODEL_SOURCE: source}, note=model.note + usage.SOURCE_NOTE)
     if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:
         model = _add_attributes(model, attributes)
     model = replace(model, code=f"{model.code}\nmodel.eval()")
@@ -144,13 +146,10 @@ def _name_by_convention(state: State, trained: State, constructor: str) -> dict[
 
 
 def _convert_module(artefacts: Artefacts, state: State) -> ModelFiles:
-    files, note = {"model.safetensors": _encode(_by_name(state))}, usage.STATE_DICT_NOTE
-    if source := artefacts.attachments.get(MODEL_SOURCE):
-        files[MODEL_SOURCE] = source
-        note += usage.SOURCE_NOTE
+    files = {"model.safetensors": _encode(_by_name(state))}
     if config := artefacts.attachments.get(ADAPTER_CONFIG):
         files[ADAPTER_CONFIG] = config
-    return ModelFiles(files, library="pytorch", code=usage.STATE_DICT_CODE, note=note)
+    return ModelFiles(files, library="pytorch", code=usage.STATE_DICT_CODE, note=usage.STATE_DICT_NOTE)
 
 
 def _add_attributes(model: ModelFiles, attributes: State) -> ModelFiles:

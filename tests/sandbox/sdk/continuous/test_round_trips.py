@@ -171,5 +171,17 @@ class TestLibraries:
         with pytest.warns(UserWarning, match="returns other outputs"):
             zarathustra.load_champion(build_transformer("GPT2LMHeadModel", num_attention_heads=4), tmp_path)
 
+    def test_card_of_an_adapter_refuses_a_base_with_more_layers(self, tmp_path):
+        kind = KINDS["lora classifier"]
+        create_continuous(tmp_path, kind)
+        exported = convert_champion(load_artefacts(tmp_path / "project"))
+        write_folder(tmp_path / "hub", exported.files)
+        base = kind.build_base()
+        base.config.num_hidden_layers += 1
+
+        assert b"num_hidden_layers" in exported.files["model.py"]
+        with pytest.raises(AssertionError, match="more layers"):
+            visitor.run(exported.code, folder=tmp_path / "hub", base_model=type(base)(base.config))
+
     def test_every_method_of_peft_has_a_case(self):
         assert {method.value for method in import_module("peft").PEFT_TYPE_TO_CONFIG_MAPPING} == set(PEFT_METHODS)

@@ -232,7 +232,8 @@ class ScoreSource(StrEnum):
     """Who vouches for an entrant's score on the test set.
 
     OPERATORS: operators scored the model, and their verdict is on chain.
-    CLAIM: the score follows from a claim on chain, which is backed by a bond but not verified.
+    CLAIM: the score follows from a claim on chain, which is backed by a bond but not verified. If gains must be proven,
+    it is a bound, and the real score is better.
     RELAYER: a relayer says that it scored the model.
     ENTRANT: a relayer says that the entrant reported this score. Nobody has checked it.
     NONE: there is no score.

@@ -9,7 +9,8 @@ from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.reasons import Reason
 
 _OVERTAKEN: Final = (
-    "The bond is lost. But if the champion changed after the commit, all but the oldest projects keep only one fee."
+    "That costs the whole bond, or only one fee if the champion changed after the commit. Projects on the oldest "
+    "contracts always keep the whole bond."
 )
 _AFTER_MISS: Final = (
     "The bond comes back minus the fee unless the owner pays it. Try an entry with `zarathustra submission dry-run` "
@@ -22,7 +23,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "The entry is the new champion. Its contributor gets the bond back and the reward, which may first be "
             "withheld for a dispute period."
         ),
-        Outcome.NOT_IMPROVED: f"The entry did not provably improve enough to earn a reward. {_AFTER_MISS}",
+        Outcome.NOT_IMPROVED: f"The entry did not improve enough to earn a reward. {_AFTER_MISS}",
         Outcome.WORSE: (
             f"The entry is clearly worse than the champion. {_OVERTAKEN} Try an entry with "
             "`zarathustra submission dry-run` before you submit it."
@@ -48,8 +49,8 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "open. The bond comes back."
         ),
         Outcome.UNREVEALED: (
-            f"The entry was forfeited or not revealed in time. {_OVERTAKEN} After an "
-            "interruption, run `zarathustra submission resume` at once."
+            f"The entry was forfeited or not revealed in time. {_OVERTAKEN} Whenever `submit` is "
+            "interrupted, run `zarathustra submission resume` before the reveal deadline."
         ),
     }
 )

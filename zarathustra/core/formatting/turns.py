@@ -10,7 +10,7 @@ from zarathustra.core.turn import MAX_CAP_LOSS, Plan
 
 PYTHON_WARNING: Final = (
     "This project is scored by its owner's Python code. If that code makes the operators disagree, your model gets no "
-    "verdict, and the owner can read it without paying."
+    "verdict, and the owner can read it without paying. Hostile code can also cost you the bond."
 )
 RESTORE_TICKET: Final = (
     "Submitting the same model here restores the ticket, unless a wallet or a release before 0.8.0 made the commitment."

@@ -244,7 +244,8 @@ def check_cap_loss(trial: Trial) -> list[str]:
         return []
     return [
         f"The cap takes about {trial.cap_loss:.0%} of this model's reward, because the project has already paid for "
-        "that progress since its baseline."
+        f"that progress since its baseline. This estimate is from {trial.drawings * trial.rounds} rounds, and can be "
+        "far off if the model has rare failures."
     ]
 
 

@@ -1,7 +1,7 @@
 """Builds a competition's two leaderboards from the chain and from relayers' reports, as pure functions.
 
 Relayers are untrusted, so the chain comes first. It decides who has entered and who has won, and a relayer's score
-counts only for an entrant who has none on chain.
+counts only for an entrant who has none on chain, or only a bound.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -24,12 +24,14 @@ class ChainResults:
         claims: Each entrant's best claim that has not failed, and all failed claims.
         scored: The submissions that operators have scored, without overturned ones.
         baseline: The baseline's score on the test set, if operators have measured it.
+        are_claims_bounds: Whether a claim states a proven gain, which is smaller than the measured one.
     """
 
     models: Mapping[str, int]
     claims: Sequence[Claim] = ()
     scored: Sequence[Submission] = ()
     baseline: int | None = None
+    are_claims_bounds: bool = False
 
 
 def build_public_standings(board: Sequence[BoardRow], models: Mapping[str, int]) -> list[PublicStanding]:
@@ -48,6 +50,8 @@ def build_standings(chain: ChainResults, board: Sequence[BoardRow], reports: Ite
     rows = unscored | {name: row for name, row in reported.items() if name in unscored}
     for name, row in _list_claimed(chain).items():
         rows[name] = row if row.source is not ScoreSource.NONE else replace(rows.get(name, row), claim=row.claim)
+        if chain.are_claims_bounds and name in reported:
+            rows[name] = _replace_bound(rows[name], reported[name])
     won = (claim.author for claim in chain.claims if claim.status == ClaimStatus.WON.name)
     winner = next(map(_parse, won), None)
     # Under the rules of 0.3.0, claims have a gain before anybody knows the baseline's score.
@@ -56,6 +60,15 @@ def build_standings(chain: ChainResults, board: Sequence[BoardRow], reports: Ite
     ]
     ranked = rank_results(results, [row for row in board if format_address(row.account) in rows], {}, winner)
     return [_place(rows[format_address(one.account)], one, chain) for one in ranked]
+
+
+def _replace_bound(row: Standing, report: Standing) -> Standing:
+    """Prefer a relayer's higher score to a claimed bound, which would rank the claimant behind worse entries."""
+    if row.source is not ScoreSource.CLAIM or report.source is not ScoreSource.RELAYER:
+        return row
+    if row.score is None or report.score is None or report.score <= row.score:
+        return row
+    return replace(row, score=report.score, source=report.source)
 
 
 def _choose_reports(reports: Iterable[RankingRow]) -> dict[str, Standing]:

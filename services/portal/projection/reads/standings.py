@@ -74,6 +74,7 @@ async def list_standings(connection: AsyncConnection, project: Project) -> list[
         ],
         scored=[msgspec.json.decode(one, type=Submission) for one in await connection.scalars(scored)],
         baseline=competition.baseline_test_score,
+        are_claims_bounds=project.measure is not None and not project.measure.is_plain_gain,
     )
     board = await read_board(connection, number)
     rankings = await read_reports(connection, RANKING_PATH.format(number), Ranking)

@@ -7,7 +7,8 @@ import json
 import os
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -23,6 +24,11 @@ from zarathustra.formats.tensor_file import read_list_note
 from zarathustra.telemetry.user_warnings import warn_user
 
 ADAPTER_FILE: Final = "adapter_model.safetensors"
+MODEL_CONFIG: Final = "config.json"
+# Trainers and `save_pretrained` change these settings, and the outputs in evaluation mode do not depend on them.
+HARMLESS_SETTINGS: Final = re.compile(
+    r"drop|initializer|^output_|^(bos|eos)_token_id$|^(use_cache|dtype|problem_type|architectures|return_dict)$|_version$"
+)
 PRETRAINED_FILES: Final = (
     "model.safetensors",
     "model.safetensors.index.json",
@@ -40,11 +46,13 @@ class SavedFile:
     """A weights file in a saved folder. `adapter` has the settings that must lie beside it, if peft wrote it.
 
     `names` maps each of its tensors to the module's, or to None if the library computes it while saving.
+    `settings` are those of the transformers config beside it.
     """
 
     path: str
     names: Mapping[str, str | None]
     adapter: str = ""
+    settings: Mapping[str, object] = field(default_factory=dict)
 
     @property
     def is_state_dict(self) -> bool:
@@ -69,10 +77,10 @@ def read_layout(base: bytes) -> Layout | None:
 
 def _parse_file(entry: object) -> SavedFile | None:
     match entry:
-        case {"path": str(path), "names": dict(names), "adapter": str(adapter)}:
+        case {"path": str(path), "names": dict(names), "adapter": str(adapter), "settings": dict(settings)}:
             are_names = all(own is None or isinstance(own, str) for own in names.values())
             if are_names and adapter.isascii() and INNER_PATH.fullmatch(path):
-                return SavedFile(path, names, adapter)
+                return SavedFile(path, names, adapter, settings)
     return None
 
 
@@ -98,7 +106,7 @@ def find_weights_file(path: Path) -> Path:
 def locate_files(path: Path, layout: Layout) -> list[Path]:
     """Return the path of each of a layout's files, or [] unless `path` is such a folder or its only weights file."""
     if len(layout) == 1 and os.path.isfile(path):
-        config = path.with_name(ADAPTER_CONFIG if layout[0].adapter else "config.json")
+        config = path.with_name(ADAPTER_CONFIG if layout[0].adapter else MODEL_CONFIG)
         return [path] if path in _list_variants(path.parent / Path(layout[0].path).name) and config.exists() else []
     located = []
     for file in layout:
@@ -129,6 +137,29 @@ def report_other_adapters(folder: Path, taken: Sequence[Path]) -> None:
         raise Invalid(Reason.BAD_SHAPE, f"{folder} has adapters only in subfolders: pass one of {', '.join(others)}")
     names = ['the adapter "default"' if file == folder / ADAPTER_FILE else str(file) for file in taken]
     warn_user(f"Taking {' and '.join(names)} from {folder}. To take another one, pass its path: {', '.join(others)}")
+
+
+def list_changed_settings(found: object, owners: object) -> list[str]:
+    """Describe the settings that differ between two configs. Library versions differ in which ones they have."""
+    if not (isinstance(found, dict) and isinstance(owners, dict)):
+        return []
+    changes = []
+    for name in sorted(found.keys() & owners.keys()):
+        if isinstance(found[name], dict) and isinstance(owners[name], dict):
+            changes += list_changed_settings(found[name], owners[name])
+        elif found[name] != owners[name] and not HARMLESS_SETTINGS.search(name):
+            changes.append(f"{name}={found[name]!a:.60} instead of {owners[name]!a:.60}")
+    return changes
+
+
+def report_changed_settings(paths: Sequence[Path], layout: Layout) -> None:
+    """Warn if a saved model was built with other settings than the owner's, such as another activation."""
+    for path, file in zip(paths, layout, strict=False):  # there are no paths for a file that is not in the layout
+        config = path.with_name(MODEL_CONFIG)
+        with suppress(OSError, ValueError):  # the weights need no config
+            if changes := list_changed_settings(json.loads(config.read_bytes()), file.settings):
+                consequence = "Operators use the owner's settings, so your score may differ from the one in torch."
+                warn_user(f"{config} has {', '.join(changes)}. {consequence}")
 
 
 def restore_names(files: Sequence[Mapping[str, Any]], layout: Layout) -> dict[str, Any]:

@@ -41,6 +41,7 @@ from zarathustra.files.saved_folders import (
     find_weights_file,
     locate_files,
     read_layout,
+    report_changed_settings,
     report_other_adapters,
     restore_names,
 )
@@ -118,6 +119,7 @@ def _encode_path(path: Path, architecture: Architecture, base: bytes) -> bytes:
     layout = read_layout(base) or []
     files = locate_files(path, layout)
     report_other_adapters(path, files or [find_weights_file(path)])
+    report_changed_settings(files, layout)
     try:
         if not files or all(file.is_state_dict for file in layout):
             return _read_path(path, partial(_decode_state, architecture, base))

@@ -1,6 +1,8 @@
 """Finds out how a module's library saves it, by calling `save_pretrained` and recognizing the tensors by value."""
 
 import inspect
+import json
+import re
 import warnings
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -19,7 +21,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import compare_settings, list_adapters
 from zarathustra.files.arrays import decode_arrays
-from zarathustra.files.saved_folders import UNUSED, Layout, SavedFile
+from zarathustra.files.saved_folders import MODEL_CONFIG, UNUSED, Layout, SavedFile, list_changed_settings
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.module_state import COUNTER, StateTensor
 
@@ -35,9 +37,35 @@ def record_layout(module: nn.Module, weights: Sequence[StateTensor], fixed: Sequ
         layout = []
         for path in sorted(Path(folder).rglob("*.safetensors")):
             names = _match_tensors(decode_arrays(path.read_bytes()), list_tensors(copy), known)
-            layout.append(SavedFile(path.relative_to(folder).as_posix(), names, _find_adapter(path, module)))
+            adapter, settings = _find_adapter(path, module), _find_settings(path, module)
+            layout.append(SavedFile(path.relative_to(folder).as_posix(), names, adapter, settings))
         return layout
     return []
+
+
+def select_settings(config: Any) -> dict[str, object]:
+    """Return the settings that a config's class declares, without paths, labels or whatever else a user has added."""
+    declared, settings = inspect.signature(type(config)).parameters, dict[str, object]()
+    for name, value in config.to_diff_dict().items():
+        if hasattr(nested := getattr(config, name, None), "to_diff_dict"):
+            settings[name] = select_settings(nested)
+        elif name in declared and name not in ("id2label", "label2id") and not re.search(r"[/\\]", str(value)):
+            settings[name] = value
+    return settings
+
+
+def _find_settings(file: Path, module: nn.Module) -> dict[str, object]:
+    """Return the public settings of the transformers model in a file, if it has one."""
+    if not (path := file.with_name(MODEL_CONFIG)).exists():
+        return {}
+    saved = json.loads(path.read_bytes())
+    for layer in module.modules():
+        config: Any = getattr(layer, "config", None)
+        if hasattr(config, "to_diff_dict"):
+            public = json.loads(json.dumps(select_settings(config), default=str))
+            if not list_changed_settings(saved, public):  # a module can contain several models
+                return dict(public)
+    return {}
 
 
 def _find_saveable_parts(module: nn.Module) -> list[Any]:

@@ -3,7 +3,6 @@
 import ast
 import inspect
 import linecache
-import re
 import symtable
 import sys
 import warnings
@@ -18,7 +17,7 @@ from typing import Any, Final
 
 import torch
 
-from zarathustra.converters.modules.saving import record_layout
+from zarathustra.converters.modules.saving import record_layout, select_settings
 from zarathustra.converters.modules.state import describe_tensors, list_trainable, require_initialized
 from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
@@ -140,18 +139,7 @@ def _describe_configs(module: torch.nn.Module) -> str:
     config: Any = getattr(module, "config", None)
     if not hasattr(config, "to_diff_dict"):
         return "".join(dict.fromkeys(map(_describe_configs, module.children())))
-    return f"Its {type(config).__name__} has these settings:\n{pformat(_select_settings(config), compact=True)}\n"
-
-
-def _select_settings(config: Any) -> dict[str, object]:
-    """Return the settings that a config's class declares, without paths, labels or whatever else a user has added."""
-    declared, settings = inspect.signature(type(config)).parameters, dict[str, object]()
-    for name, value in config.to_diff_dict().items():
-        if hasattr(nested := getattr(config, name, None), "to_diff_dict"):
-            settings[name] = _select_settings(nested)
-        elif name in declared and name not in ("id2label", "label2id") and not re.search(r"[/\\]", str(value)):
-            settings[name] = value
-    return settings
+    return f"Its {type(config).__name__} has these settings:\n{pformat(select_settings(config), compact=True)}\n"
 
 
 def _get_definition(function: object) -> Any:

@@ -27,6 +27,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import name_files
 from zarathustra.sdk.projects.folder import load_artefacts, write_folder
 from zarathustra.sdk.training.starter_kit import describe_saving
+from zarathustra.telemetry.user_warnings import print_warnings
 
 pytestmark = pytest.mark.filterwarnings("error:the module has")
 
@@ -182,6 +183,18 @@ class TestLibraries:
         assert b"num_hidden_layers" in exported.files["model.py"]
         with pytest.raises(AssertionError, match="more layers"):
             visitor.run(exported.code, folder=tmp_path / "hub", base_model=type(base)(base.config))
+
+    def test_folder_with_another_activation_gets_a_warning(self, tmp_path):
+        create_continuous(tmp_path, KINDS["vit"])
+        files, model, warnings = load_artefacts(tmp_path / "project"), KINDS["vit"].build(), []
+        for changes in ({}, {"hidden_dropout_prob": 0.3, "problem_type": "regression"}, {"hidden_act": "relu"}):
+            model.config.update(changes)
+            model.save_pretrained(tmp_path / "saved")
+            with print_warnings(warnings.append):
+                encode_weights(tmp_path / "saved", files.spec.fixed_architecture, files.base)
+
+        [warning] = warnings
+        assert "has hidden_act='relu' instead of 'gelu'." in warning
 
     def test_every_method_of_peft_has_a_case(self):
         assert {method.value for method in import_module("peft").PEFT_TYPE_TO_CONFIG_MAPPING} == set(PEFT_METHODS)

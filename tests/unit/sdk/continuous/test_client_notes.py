@@ -185,7 +185,7 @@ def test_owner_can_start_from_a_saved_folder(tmp_path):
     assert torch.equal(module(X), trained(X))
 
 
-@pytest.mark.parametrize("text", ["", "{}", "[1]", '[{"path": "../model.safetensors", "names": {}, "adapter": ""}]'])
+@pytest.mark.parametrize("text", ["", "{}", "[1]", '[{"path": "../x", "names": {}, "adapter": "", "settings": {}}]'])
 def test_malformed_notes_are_ignored(text):
     files = convert(Decoder(nn.SiLU), "embed")
     base = add_metadata(files.base, dict.fromkeys([ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE], text))

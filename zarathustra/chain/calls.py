@@ -77,6 +77,8 @@ async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall], *, 
     With `must_decode`, the next node is tried if a result does not match the function's outputs. Raises
     Invalid(REVERTED) if a call reverts; its detail `error` is the name of the contract's error.
     """
+    if not views:
+        return []
     transactions = [view.to_transaction() for view in views]
     validators = [view.check if must_decode else parse_data for view in views]
     with explain_reverts("the contract call reverted"), validate_results(*validators):

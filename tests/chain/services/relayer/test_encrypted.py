@@ -45,7 +45,7 @@ async def test_relayer_holds_no_key_before_the_release_and_never_serves_a_cipher
 
     async def read_routes() -> bytes:
         bodies, values = [], {"project": 1, "account": "0x" + entrant.address.hex(), "token": "none"}
-        values |= {"upload": "none", "index": 0}
+        values |= {"upload": "none", "index": 0, "submission": 1}
         for route in Api(running.relayer).build_routes():
             async with session.request(route.method, route.path.format(**values)) as response:
                 bodies.append(await response.read())

@@ -214,8 +214,10 @@ def test_unusable_evaluator_is_refused_before_anything_is_written(create, tmp_pa
 
 
 def test_conversion_that_changes_the_score_is_refused(create, monkeypatch):
-    convert = conversion.convert_module
-    monkeypatch.setattr(conversion, "convert_module", lambda _module, *rest: convert(build_line(0.001), *rest))
+    convert = conversion.convert_with_notes
+    monkeypatch.setattr(
+        conversion, "convert_with_notes", lambda _module, *rest, **options: convert(build_line(0.001), *rest, **options)
+    )
     with pytest.raises(zarathustra.Invalid, match="in torch, but operators would find"):
         create(SQUARED_ERROR)
 

@@ -110,7 +110,7 @@ def explain_baseline(outcome: Outcome, reason: Reason | None) -> str:
         state = "Operators scored it to open the project. It had no rival, so its outcome is neither a win nor a miss."
     else:
         state = "Operators could not score it, so the project did not open."
-    meaning = f"This is the baseline, the model that the project was published with. {state}"
+    meaning = f"This is the baseline that the project was published with. {state}"
     return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"
 
 

@@ -10,6 +10,7 @@ from zarathustra.cli.json_fields import add_amounts
 from zarathustra.core.errors import Retry
 from zarathustra.core.offers import describe_wins_left
 from zarathustra.core.reasons import Reason
+from zarathustra.sdk.projects.updates import quote_lines
 from zarathustra.starter_kit.first_submission import explain_funding
 
 
@@ -49,3 +50,8 @@ async def test_faucet_uses_no_other_network_than_the_chosen_one(tmp_path, monkey
     monkeypatch.setenv("ZARATHUSTRA_NETWORK", str(tmp_path / "chosen.json"))
     with pytest.raises(ChainError, match=r"chosen\.json"):
         await fund("0x" + "11" * 20, None)
+
+
+def test_quoted_note_keeps_joiners_but_escapes_control_codes():
+    scientist = "\N{WOMAN}\N{ZERO WIDTH JOINER}\N{MICROSCOPE}"
+    assert quote_lines(f"{scientist}\x1b[2J\u202e") == f"  | {scientist}\\x1b[2J\\u202e"

@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import dataclass
+from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.errors import escape
@@ -11,6 +12,8 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.formats.metadata_changes import TERMS_STAY, Edit, iter_changes
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_published_metadata, find_announcement, find_metadata
+
+JOINERS: Final = "\u200c\u200d"  # invisible, but Persian, Indic scripts and emoji need them
 
 
 @dataclass(frozen=True, repr=False)
@@ -71,4 +74,8 @@ async def fetch_updates(reader: Reader, project_id: ProjectId) -> list[Update]:
 
 def quote_lines(text: str, mark: str = "|") -> str:
     """Mark and escape each line of an untrusted text, so that it cannot pass for our own output in a terminal."""
-    return "\n".join(f"  {mark} {escape(line)}".rstrip() for line in text.expandtabs(4).splitlines())
+    return "\n".join(f"  {mark} {_escape_prose(line)}".rstrip() for line in text.expandtabs(4).splitlines())
+
+
+def _escape_prose(line: str) -> str:
+    return "".join(character if character in JOINERS else escape(character) for character in line)

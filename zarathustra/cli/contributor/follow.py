@@ -29,6 +29,7 @@ from zarathustra.cli.context import (
 )
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.json_fields import add_amounts, describe_verdict
+from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import TaskKind
@@ -134,7 +135,7 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     wrapped = {name: wrap(text, indent=indent) for name, text in rows.items()}
     echo_command_result(add_amounts(document), wrapped, as_json=as_json)
     for rule in weak_rules:
-        click.echo(wrap(f"warning: {rule}", indent=0), err=True)
+        echo_warning(rule)
 
 
 @click.command()

@@ -24,7 +24,7 @@ from zarathustra.cli.contributor.notices import print_notice
 from zarathustra.cli.contributor.session import GO_ON, tickets_option
 from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.cli.json_fields import describe_verdict
-from zarathustra.cli.output import echo_plain
+from zarathustra.cli.output import echo_plain, echo_warning
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import SCORED
@@ -111,7 +111,7 @@ async def _fetch_lists(
             known = [one.commitment for one in tickets if one.project_id == project_id]
             lists.append(await fetch_entry_list(reader, project_id, account, known))
     for text in dict.fromkeys([*warnings, *(text for one in lists for text in one.warnings)]):
-        click.echo(wrap(f"warning: {text}", indent=0), err=True)
+        echo_warning(text)
     return [replace(one, warnings=()) for one in lists if one.entries]
 
 

@@ -7,6 +7,7 @@ from typing import Final
 import click
 
 from zarathustra.cli.context import Steps, wrap
+from zarathustra.cli.output import echo_warning
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.contributor import is_revealed
@@ -41,4 +42,4 @@ async def print_engine_warning(reader: Reader, project_id: ProjectId) -> None:
     from zarathustra.sdk.projects.engines import fetch_engine_warning  # loads numpy
 
     if warning := await fetch_engine_warning(reader, project_id):
-        click.echo(wrap(f"warning: {warning}", indent=0), err=True)
+        echo_warning(warning)

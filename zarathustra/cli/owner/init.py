@@ -20,6 +20,7 @@ from zarathustra.cli.output import (
     echo_plain,
     echo_rows,
     echo_table,
+    echo_warning,
     json_option,
     show_progress,
     showing_progress,
@@ -288,7 +289,7 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
         written = create_from_data(folder, start.artefacts, start.rounds, **shared)
         document = {"data": start.notes}
     for warning in check_architecture_support(folder, network):
-        _warn(warning)
+        echo_warning(warning)
     if as_json:
         echo_json({"files": [str(path) for path in written], **document})
         return
@@ -360,7 +361,7 @@ def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_jso
             "--target, --classes, --drop and --decimal are for tables, and this is a text. For sentences with labels, "
             "add --holdout"
         )
-    _warn(PUBLIC_ROWS)
+    echo_warning(PUBLIC_ROWS)
     if sys.stdin.isatty() and sys.stdout.isatty() and not as_json:
         click.confirm("Continue with public test rows?", abort=True, err=True)
     with showing_progress(f"reading {data.name}"):
@@ -414,7 +415,7 @@ def _echo_competition(draft: Draft, options: Options, folder: Path, network: Net
         _echo_text(f"Keep the test set secret and back it up: {why}.")
         _echo_next_step(folder)
     for warning in warnings:
-        _warn(warning)
+        echo_warning(warning)
 
 
 def _echo_continuous(draft: ContinuousDraft, folder: Path, *, as_json: bool) -> None:
@@ -424,7 +425,7 @@ def _echo_continuous(draft: ContinuousDraft, folder: Path, *, as_json: bool) -> 
         echo_rows({name: wrap(text, indent=max(map(len, draft.notes)) + 2) for name, text in draft.notes.items()})
         _echo_next_step(folder)
     for warning in draft.warnings:
-        _warn(warning)
+        echo_warning(warning)
 
 
 def _describe_models(draft: Draft, network: Network | None) -> str:
@@ -500,7 +501,3 @@ def _echo_next_step(folder: Path) -> None:
 
 def _echo_text(text: str) -> None:
     echo_plain(wrap(text, indent=0))
-
-
-def _warn(text: str) -> None:
-    click.echo(wrap(f"warning: {text}", indent=0), err=True)

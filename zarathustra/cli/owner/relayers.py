@@ -7,6 +7,7 @@ from typing import Final
 import click
 
 from zarathustra.cli.context import ID, Account, F, Steps, signing_options, wrap
+from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -90,4 +91,4 @@ def show_paid(steps: Steps, urls: list[str]) -> None:
 
 
 def print_warning(notice: Notice) -> None:
-    click.echo(wrap(f"warning: {notice.text}", indent=0), err=True)
+    echo_warning(notice.text)

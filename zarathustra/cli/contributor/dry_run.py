@@ -106,7 +106,7 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
         "challenger": measure.format_score(trial.challenger_score),
         **_describe_gain(trial, measure),
         **({"why": trial.miss} if trial.miss else {}),
-        "chance": f"about {trial.promotion_chance:.0%} to be promoted, estimated from {trial.drawings} seeds",
+        "chance": f"about {trial.promotion_chance:.0%} to be promoted, based on {trial.drawings * trial.rounds} rounds",
         **_describe_reward(trial, token),
         **({"warning": " ".join(trial.warnings)} if trial.warnings else {}),
     }

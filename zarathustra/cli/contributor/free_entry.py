@@ -53,7 +53,7 @@ def entry_options(command: F) -> F:
     )
     @click.option("--join", "join_code", metavar="CODE", help="Your join code, for your first entry by invitation.")
     @payer_option
-    @click.option("--name", help="The name that leaderboards show for your account.")
+    @click.option("--name", help="Your name on leaderboards. Outside competitions, use `account set-name`.")
     @click.option("--notify", "contact", metavar="ADDRESS", help="An e-mail address or a webhook URL for reminders.")
     @click.option("--hide-scores", "is_private", is_flag=True, help="Keep this entry's scores off the leaderboards.")
     @old_flag("--private", "is_private")

@@ -40,8 +40,8 @@ async def pay_relayers(client: Client, project_id: ProjectId, budget: RelayerBud
 
 def log_plan(plan: FreeEntryPlan) -> None:
     """Log the quotes and their outcome, so that a script shows them before it pays."""
-    quotes = [quote.describe() for quote in plan.quotes]
-    get_logger(component="owner").warning("Relayers quoted", quotes=quotes, text=plan.describe())
+    lines = [f"The relayer {quote.describe()}" for quote in plan.quotes]
+    get_logger().warning("\n".join([*lines, plan.describe()]))
 
 
 async def plan_late_payments(

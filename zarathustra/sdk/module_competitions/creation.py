@@ -1,7 +1,7 @@
 """Writes a competition whose baseline and fixed architecture are the owner's torch module."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -29,9 +29,9 @@ from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.continuous.client_notes import check_saving, get_method_name
 from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION, SCORE_NAMES
 from zarathustra.sdk.module_competitions import scoring
+from zarathustra.sdk.module_competitions.class_names import find_class_names, require_same_classes, require_same_numbers
 from zarathustra.sdk.module_competitions.description import (
     build_attachments,
-    find_class_names,
     write_metadata,
 )
 from zarathustra.sdk.module_competitions.leaks import check_leaks, list_captured_tensors
@@ -90,7 +90,7 @@ def build_module_parts(
     training = read_array_set(data, "training", dropped=options.dropped, group=options.group)
     pipeline = build_pipeline(own, training, options)
     rows = prepare_rows(pipeline, training, own, options, history)
-    own = replace(own, classes=own.classes or find_class_names(data, pipeline.targets[0]))
+    own = replace(own, classes=_choose_classes(data, pipeline, own, history))
     title = folder.resolve().name
     metadata, unpublished = write_metadata(title, pipeline, own, options, validation_rows=rows.validation_rows)
     attachments, about_source = build_attachments(own)
@@ -115,6 +115,16 @@ def build_module_parts(
         notes={topic: text for topic, text in notes.items() if text},
         warnings=[*rows.warnings, *leaks, *parts.warnings, *unpublished, *about_source],
     )
+
+
+def _choose_classes(data: Any, pipeline: Pipeline, own: ModuleOptions, history: History | None) -> Sequence[str]:
+    """Return the class names to publish. Raises Invalid if other rows, or the last round, number them differently."""
+    columns, names = [*pipeline.targets, *pipeline.inputs], find_class_names(data, pipeline.targets[0])
+    require_same_classes(data, own.test, columns, "the test rows")
+    require_same_classes(data, own.validation, columns, "the validation rows")
+    if history is not None:
+        require_same_numbers(names, history.last.artefacts.spec.metadata.dataset.classes, f"competition {own.after}")
+    return own.classes or names
 
 
 def _describe_predecessor(history: History, own: ModuleOptions) -> str:

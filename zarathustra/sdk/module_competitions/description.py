@@ -1,6 +1,5 @@
 """The files that tell entrants about the owner's module and rows: the metadata, and the source code."""
 
-from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -18,15 +17,6 @@ from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
 MAX_OWN_BYTES: Final = metadata.MAX_BYTES * 3 // 4  # publishing adds keys, and indents the lists
 TOKENS: Final = "input_ids"
-
-
-def find_class_names(data: Any, target: str) -> Sequence[str]:
-    """Return the class names that a data set of Hugging Face or torchvision knows."""
-    features = getattr(data, "features", None)
-    names = (
-        getattr(features.get(target), "names", None) if isinstance(features, dict) else getattr(data, "classes", None)
-    )
-    return [str(name) for name in names] if isinstance(names, list) else ()
 
 
 def write_metadata(

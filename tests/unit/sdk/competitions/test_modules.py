@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -9,6 +10,7 @@ import torch
 from click.testing import CliRunner
 from safetensors.numpy import load
 from torch import nn
+from torch.utils.data import Subset, TensorDataset
 
 from tests.kit import module_competitions
 from tests.kit.module_competitions import Classifier, build_rows, create, cross_entropy
@@ -70,6 +72,27 @@ def test_public_files_have_no_hidden_row_and_no_leaderboard_label(tmp_path):
     about = draft.artefacts.spec.metadata
     assert about.dataset == DatasetInfo(("label",), 50, "org/name", ("a", "b", "c"))
     assert parse_metadata(restore_terms(about, b'{"format": "metadata/1", "title": "t"}')).dataset == about.dataset
+
+
+def as_torchvision(rows, names):
+    data = TensorDataset(torch.tensor(rows["x"]), torch.tensor(rows["label"]))
+    data.classes = list(names)
+    return Subset(data, range(len(data)))
+
+
+def as_hugging_face(rows, names):
+    data = TensorDataset(torch.tensor(rows["x"]), torch.tensor(rows["label"]))
+    data.features = {"target": SimpleNamespace(names=list(names))}
+    return data
+
+
+@pytest.mark.parametrize("build", [as_torchvision, as_hugging_face])
+def test_rows_that_number_the_classes_differently_are_refused(tmp_path, build):
+    parts = {"data": build(TRAIN, "abc"), "test": build(TEST, "abc")}
+    for part in ("test", "validation"):
+        with pytest.raises(Invalid, match=f"'c' is number 2 in the training rows, but 1 in the {part} rows"):
+            create(tmp_path / "p", **parts | {part: build(build_rows(1000, 2), "acb")})
+    assert create(tmp_path / "p", **parts).artefacts.spec.metadata.dataset.classes == ("a", "b", "c")
 
 
 def test_ignored_index_hides_no_duplicate_and_keeps_its_small_type(tmp_path):

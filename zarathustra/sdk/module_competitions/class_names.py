@@ -1,0 +1,40 @@
+"""Reads a data set's class names, and checks that all its parts number the classes in the same way."""
+
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from torch.utils.data import Subset
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+
+
+def find_class_names(data: Any, column: str) -> Sequence[str]:
+    """Return the class names that a data set of Hugging Face or torchvision knows, in the order of their numbers."""
+    if isinstance(data, Subset):
+        return find_class_names(data.dataset, column)
+    if isinstance(features := getattr(data, "features", None), dict):
+        feature = features.get(column)
+        names = getattr(getattr(feature, "feature", feature), "names", None)  # a row may have a list of labels
+    else:
+        may_be_renumbered = getattr(data, "target_transform", None) is not None
+        names = None if may_be_renumbered else getattr(data, "classes", None)
+    return [str(name) for name in names] if isinstance(names, list) else ()
+
+
+def require_same_classes(training: Any, other: Any, columns: Iterable[str], subject: str) -> None:
+    """Raise Invalid(BAD_DATA) if a column's numbers stand for other classes than in the training rows."""
+    for column in columns:
+        require_same_numbers(find_class_names(training, column), find_class_names(other, column), subject)
+
+
+def require_same_numbers(training: Sequence[str], other: Sequence[str], subject: str) -> None:
+    """Raise Invalid(BAD_DATA) if a class has another number than in the training rows. It may have been renamed."""
+    numbers, numbered_names = {name: number for number, name in enumerate(training)}, set(enumerate(training))
+    for number, name in enumerate(other):
+        if name in numbers and (number, name) not in numbered_names:  # two classes may share a name
+            raise Invalid(
+                Reason.BAD_DATA,
+                f"the class {name!r} is number {numbers[name]} in the training rows, but {number} in {subject}. Number "
+                "them alike, with Hugging Face's `align_labels_with_mapping` or torchvision's `target_transform`",
+            )

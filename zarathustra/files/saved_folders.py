@@ -38,6 +38,7 @@ PRETRAINED_FILES: Final = (
 )
 INNER_PATH: Final = re.compile(r"(\w[\w .-]*/){0,4}\w[\w.-]*")  # the owner must not lead us out of a user's folder
 UNUSED: Final = ""  # stands for a tensor of the module that the project's model does not read
+OWNERS_SETTINGS: Final = "Operators use the owner's settings, so your score may differ from the one in torch."
 SUBMIT_MODULE: Final = "Submit the module itself, or its state dict"
 
 
@@ -158,8 +159,7 @@ def report_changed_settings(paths: Sequence[Path], layout: Layout) -> None:
         config = path.with_name(MODEL_CONFIG)
         with suppress(OSError, ValueError):  # the weights need no config
             if changes := list_changed_settings(json.loads(config.read_bytes()), file.settings):
-                consequence = "Operators use the owner's settings, so your score may differ from the one in torch."
-                warn_user(f"{config} has {', '.join(changes)}. {consequence}")
+                warn_user(f"{config} has {', '.join(changes)}. {OWNERS_SETTINGS}")
 
 
 def restore_names(files: Sequence[Mapping[str, Any]], layout: Layout) -> dict[str, Any]:

@@ -20,6 +20,7 @@ FIXED_PREFIX: Final = "fixed:"  # of the fixed state in a base file; no node id 
 CALL_NOTE: Final = "call"  # in a base's metadata: the graph is not simply the module's `forward` on its inputs
 # Further notes, each a JSON list: the settings of all adapters, the files of `save_pretrained`, and recorded calls.
 ADAPTERS_NOTE: Final = "adapters/1"
+CONFIGS_NOTE: Final = "configs/1"
 LAYOUT_NOTE: Final = "layout/1"
 PROBES_NOTE: Final = "probes/1"
 COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter affects no output, so no file has it

@@ -7,15 +7,17 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.graph.builder import Array
+from zarathustra.converters.modules.configs import compare_configs
 from zarathustra.converters.modules.probes import fails_probes
 from zarathustra.converters.modules.state import require_initialized
 from zarathustra.converters.modules.verification import differs_from_project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import require_same_adapters
+from zarathustra.files.saved_folders import OWNERS_SETTINGS
 from zarathustra.files.state_dicts import list_attributes, match_names, to_real_array
 from zarathustra.formats.architecture import ARCHITECTURE_4, Architecture, parse_architecture
-from zarathustra.formats.module_state import CALL_NOTE, PROBES_NOTE
+from zarathustra.formats.module_state import CALL_NOTE, CONFIGS_NOTE, PROBES_NOTE
 from zarathustra.formats.parameters import iter_fixed_state, parse_trained
 from zarathustra.formats.tensor_file import read_list_note, read_metadata
 from zarathustra.scoring.equivalent import restore_tensor
@@ -48,6 +50,9 @@ def load_weights(module: nn.Module, architecture: bytes, weights: bytes, base: b
     _drop_caches(module)
     if _computes_other_function(module, parsed, weights, base):
         warnings.warn(OTHER_FUNCTION, stacklevel=3)
+    # Random inputs can miss a setting that matters only for some weights or tokens, such as a norm's epsilon.
+    if changes := compare_configs(module, read_list_note(base, CONFIGS_NOTE) or []):
+        warnings.warn(f"the module has {', '.join(changes)}. {OWNERS_SETTINGS}", stacklevel=3)
 
 
 def _drop_caches(module: nn.Module) -> None:

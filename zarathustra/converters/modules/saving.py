@@ -2,7 +2,6 @@
 
 import inspect
 import json
-import re
 import warnings
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -15,6 +14,7 @@ from typing import Any
 
 from torch import nn
 
+from zarathustra.converters.modules.configs import select_settings
 from zarathustra.converters.modules.seeding import copy_with_seeded_weights
 from zarathustra.converters.modules.state import list_tensors, read_values
 from zarathustra.core.errors import Invalid
@@ -41,17 +41,6 @@ def record_layout(module: nn.Module, weights: Sequence[StateTensor], fixed: Sequ
             layout.append(SavedFile(path.relative_to(folder).as_posix(), names, adapter, settings))
         return layout
     return []
-
-
-def select_settings(config: Any) -> dict[str, object]:
-    """Return the settings that a config's class declares, without paths, labels or whatever else a user has added."""
-    declared, settings = inspect.signature(type(config)).parameters, dict[str, object]()
-    for name, value in config.to_diff_dict().items():
-        if hasattr(nested := getattr(config, name, None), "to_diff_dict"):
-            settings[name] = select_settings(nested)
-        elif name in declared and name not in ("id2label", "label2id") and not re.search(r"[/\\]", str(value)):
-            settings[name] = value
-    return settings
 
 
 def _find_settings(file: Path, module: nn.Module) -> dict[str, object]:

@@ -10,6 +10,7 @@ import torch
 from torch import nn
 
 from zarathustra.converters.modules import ConvertedModule, convert_module
+from zarathustra.converters.modules.configs import record_configs
 from zarathustra.converters.modules.probes import describe_call, observe_calls, record_probes
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.patched_methods import view_as
@@ -18,7 +19,7 @@ from zarathustra.files.adapters import MODEL_NAME, describe_adapter, describe_fi
 from zarathustra.files.saved_folders import encode_layout, explain_unusable_folder
 from zarathustra.formats.architecture import MODULE_FORMATS, parse_architecture
 from zarathustra.formats.metadata import ADAPTER_CONFIG
-from zarathustra.formats.module_state import ADAPTERS_NOTE, CALL_NOTE, LAYOUT_NOTE, PROBES_NOTE
+from zarathustra.formats.module_state import ADAPTERS_NOTE, CALL_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE
 from zarathustra.formats.parameters import compute_max_base_bytes
 from zarathustra.formats.tensor_file import add_metadata, read_metadata
 from zarathustra.sdk.continuous.torch_model import replace_forward
@@ -40,6 +41,8 @@ def convert_with_notes(
     converted = convert_module(view, tuple(example), notes, formats=formats)
 
     architecture, observed = parse_architecture(converted.architecture), {}
+    if configs := record_configs(module):
+        observed[CONFIGS_NOTE] = json.dumps(configs)
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
             observed[LAYOUT_NOTE] = encode_layout(layout)

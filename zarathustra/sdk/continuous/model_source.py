@@ -17,7 +17,8 @@ from typing import Any, Final
 
 import torch
 
-from zarathustra.converters.modules.saving import record_layout, select_settings
+from zarathustra.converters.modules.configs import find_configs, select_settings
+from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.modules.state import describe_tensors, list_trainable, require_initialized
 from zarathustra.converters.modules.trainability import format_names
 from zarathustra.core.errors import Invalid
@@ -136,10 +137,11 @@ def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapp
 
 def _describe_configs(module: torch.nn.Module) -> str:
     """List the configs of transformers, because the layers do not show settings such as the number of heads."""
-    config: Any = getattr(module, "config", None)
-    if not hasattr(config, "to_diff_dict"):
-        return "".join(dict.fromkeys(map(_describe_configs, module.children())))
-    return f"Its {type(config).__name__} has these settings:\n{pformat(select_settings(config), compact=True)}\n"
+    descriptions = [
+        f"Its {type(config).__name__} has these settings:\n{pformat(select_settings(config), compact=True)}\n"
+        for config in find_configs(module)
+    ]
+    return "".join(dict.fromkeys(descriptions))
 
 
 def _get_definition(function: object) -> Any:

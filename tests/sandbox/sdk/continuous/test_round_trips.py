@@ -19,7 +19,7 @@ from tests.kit.round_trips import visitor
 from tests.kit.round_trips.models import FROM_LIBRARIES, KINDS, PEFT_METHODS, WITHOUT_LIBRARIES, build_transformer
 from tools.models import PACKAGES
 from zarathustra.files.weights import encode_weights
-from zarathustra.formats.module_state import ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE
+from zarathustra.formats.module_state import ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE
 from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.sdk.hub_export.card import describe_use
 from zarathustra.sdk.hub_export.weights import convert_champion
@@ -83,7 +83,7 @@ def train(kind, model, x):
 
 
 def as_published_by_0_8(base):
-    newer = (ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE)
+    newer = (ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE)
     notes = {name: text for name, text in read_metadata(base).items() if name not in newer}
     return safetensors.torch.save(safetensors.torch.load(base), notes or None)
 

@@ -2,6 +2,7 @@
 
 import json
 from collections import OrderedDict
+from dataclasses import asdict, dataclass
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -18,7 +19,7 @@ from zarathustra.files.adapters import describe_adapter, describe_first_adapter
 from zarathustra.files.saved_folders import read_layout
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.module_state import ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE
+from zarathustra.formats.module_state import ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE
 from zarathustra.formats.tensor_file import add_metadata, read_metadata
 from zarathustra.sdk.continuous.client_notes import check_saving, convert_with_notes, get_method_name
 from zarathustra.sdk.continuous.model_source import build_module
@@ -111,6 +112,27 @@ def test_other_activation_is_noticed_if_the_token_zero_hides_it():
         load_weights(build(nn.GELU), *files)
 
 
+def test_other_config_is_noticed_even_if_random_inputs_give_the_same_outputs():
+    @dataclass
+    class Config:
+        eps: float = 1e-6
+        dropout: float = 0.0
+        sizes: tuple = (4, 4)
+        to_diff_dict = asdict
+
+    def build(**settings):
+        layer = nn.Linear(4, 4)
+        layer.config = Config(**settings)
+        return nn.Sequential(layer)
+
+    files = convert(build())
+
+    load_weights(build(dropout=0.1), *files)
+    load_weights(to_torch(*files), *files)
+    with pytest.warns(UserWarning, match="has eps=1e-05 instead of 1e-06"):
+        load_weights(build(eps=1e-5), *files)
+
+
 def test_loading_drops_caches_and_keeps_the_mode():
     owners, used = Caching(4, 4), Caching(4, 4).eval()
     used(X)
@@ -188,7 +210,7 @@ def test_owner_can_start_from_a_saved_folder(tmp_path):
 @pytest.mark.parametrize("text", ["", "{}", "[1]", '[{"path": "../x", "names": {}, "adapter": "", "settings": {}}]'])
 def test_malformed_notes_are_ignored(text):
     files = convert(Decoder(nn.SiLU), "embed")
-    base = add_metadata(files.base, dict.fromkeys([ADAPTERS_NOTE, LAYOUT_NOTE, PROBES_NOTE], text))
+    base = add_metadata(files.base, dict.fromkeys([ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE], text))
 
     assert read_layout(base) is None
     load_weights(Decoder(nn.SiLU), *files._replace(base=base))

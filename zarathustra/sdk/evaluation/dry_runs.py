@@ -18,7 +18,7 @@ from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.rewards import Ledger, compute_reward, compute_unpaid, is_paid_for
-from zarathustra.core.statistics.worst_half import compute_standard_error
+from zarathustra.core.statistics.worst_half import compute_standard_error, pool_scores
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.files.weights import fit_submission
 from zarathustra.formats.cap_texts import check_test_noise
@@ -60,6 +60,7 @@ FAILURES: Final = {
 MAX_DRAWINGS: Final = 8
 DRAWING_SECONDS: Final = 15.0  # after which no further seed is tried
 NOTABLE_CAP_LOSS: Final = 0.02
+CLEAR_MAJORITY: Final = 0.75  # of the rounds; an equally good model leads in about half
 OTHER_FROZEN_WEIGHTS: Final = (
     "If this is an adapter's folder that does well in torch, it was probably trained on other frozen weights than the "
     "project's, such as a pooler that `from_pretrained` initializes at random. Call `zarathustra.load_champion` on "
@@ -227,7 +228,9 @@ async def _try_against_champion(
     warnings = (*warnings, *check_cap_loss(trial))
     if pairs and has_goal(request.evaluator):
         sample = [round_score for _, challenger in pairs for round_score in challenger.scores]
-        warnings = (*warnings, *check_test_noise(project.params, compute_standard_error(sample, trial.rounds)))
+        champions = [round_score for champion, _ in pairs for round_score in champion.scores]
+        noise = check_test_noise(project.params, compute_standard_error(sample, trial.rounds))
+        warnings = (*warnings, *(check_rare_failures(champions, sample) or noise))
     return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)
 
 
@@ -236,6 +239,17 @@ def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:
     if trial.outcome is Outcome.WORSE and base and read_metadata(base).keys() & {ADAPTER_CONFIG, ADAPTERS_NOTE}:
         warnings.append(OTHER_FROZEN_WEIGHTS)
     return replace(trial, warnings=(*trial.warnings, *warnings))
+
+
+def check_rare_failures(champion: Sequence[Micro], challenger: Sequence[Micro]) -> list[str]:
+    """Return a warning if a few bad rounds outweigh a model's lead in the others."""
+    leads = sum(own > other for own, other in zip(challenger, champion, strict=True))
+    if leads < CLEAR_MAJORITY * len(champion) or pool_scores(challenger) >= pool_scores(champion):
+        return []
+    return [
+        f"Your model beats the champion in {leads} of {len(champion)} rounds, but is worse on average, because it "
+        "fails badly on rare inputs. Its verdict depends on whether the test includes one, so its chance is uncertain."
+    ]
 
 
 def check_cap_loss(trial: Trial) -> list[str]:

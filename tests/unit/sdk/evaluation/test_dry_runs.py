@@ -15,7 +15,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, Micro, SubmissionIndex, Wei
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.dry_runs import MAX_DRAWINGS, build_trial, count_earlier_tasks, repeat_evaluation
+from zarathustra.sdk.evaluation.dry_runs import (
+    MAX_DRAWINGS,
+    build_trial,
+    check_rare_failures,
+    count_earlier_tasks,
+    repeat_evaluation,
+)
 
 MIN_GAIN, WORSE_TOLERANCE = Micro(1_000), Micro(500)
 PROJECT = Project(
@@ -90,3 +96,11 @@ async def test_scoring_failure_on_one_seed_becomes_the_trial_result() -> None:
 
 def test_pending_submissions_count_as_earlier_tasks() -> None:
     assert count_earlier_tasks(PROJECT) == 6
+
+
+def test_model_that_loses_only_through_rare_failures_is_told_so():
+    champion, better, slightly_worse, failed = [-5_000_000] * 32, -4_000_000, -5_100_000, -12_000_000
+
+    assert "in 31 of 32 rounds" in check_rare_failures(champion, [better] * 31 + [failed])[0]
+    assert check_rare_failures(champion, [better] * 31 + [slightly_worse]) == []
+    assert check_rare_failures(champion, [better, failed] * 16) == []

@@ -40,8 +40,9 @@ async def pay_relayers(client: Client, project_id: ProjectId, budget: RelayerBud
 
 def log_plan(plan: FreeEntryPlan) -> None:
     """Log the quotes and their outcome, so that a script shows them before it pays."""
-    lines = [f"The relayer {quote.describe()}" for quote in plan.quotes]
-    get_logger().warning("\n".join([*lines, plan.describe()]))
+    for quote in plan.quotes:
+        get_logger().warning(f"The relayer {quote.describe()}")
+    get_logger().warning(plan.describe().replace("\n", " "))  # the log would escape a line break
 
 
 async def plan_late_payments(

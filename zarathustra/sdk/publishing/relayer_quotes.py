@@ -130,7 +130,10 @@ class FreeEntryPlan:
         loss = "need ETH for gas, and the bond to claim" if self.request.prize else "get no rank"
         if not self.quotes:
             return f"Entry is not free, because the network has no relayer. Entrants {loss}."
-        return f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}."
+        return (
+            f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}, until "
+            "you run `project pay-relayers`."
+        )
 
 
 def build_request(

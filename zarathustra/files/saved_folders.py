@@ -25,6 +25,8 @@ from zarathustra.telemetry.user_warnings import warn_user
 
 ADAPTER_FILE: Final = "adapter_model.safetensors"
 MODEL_CONFIG: Final = "config.json"
+STAGES_FILE: Final = "modules.json"
+SHORT_VALUE: Final = re.compile(r"[^/\\]{0,100}")  # neither a path nor a vocabulary
 # Trainers and `save_pretrained` change these settings, and the outputs in evaluation mode do not depend on them.
 HARMLESS_SETTINGS: Final = re.compile(
     r"drop|initializer|^output_|^(bos|eos)_token_id$|^(use_cache|dtype|problem_type|architectures|return_dict)$|_version$"
@@ -47,7 +49,7 @@ class SavedFile:
     """A weights file in a saved folder. `adapter` has the settings that must lie beside it, if peft wrote it.
 
     `names` maps each of its tensors to the module's, or to None if the library computes it while saving.
-    `settings` are those of the transformers config beside it.
+    `settings` are those of the transformers config beside it, and of any stages of sentence-transformers.
     """
 
     path: str
@@ -157,9 +159,30 @@ def report_changed_settings(paths: Sequence[Path], layout: Layout) -> None:
     """Warn if a saved model was built with other settings than the owner's, such as another activation."""
     for path, file in zip(paths, layout, strict=False):  # there are no paths for a file that is not in the layout
         config = path.with_name(MODEL_CONFIG)
-        with suppress(OSError, ValueError):  # the weights need no config
-            if changes := list_changed_settings(json.loads(config.read_bytes()), file.settings):
-                warn_user(f"{config} has {', '.join(changes)}. {OWNERS_SETTINGS}")
+        for source, found in ((config, _read_json(config)), (path.parent, read_stage_settings(path.parent))):
+            if changes := list_changed_settings(found, file.settings):
+                warn_user(f"{source} has {', '.join(changes)}. {OWNERS_SETTINGS}")
+
+
+def read_stage_settings(folder: Path) -> dict[str, object]:
+    """Return the stages of a sentence-transformers folder, such as its pooling, and their settings without paths."""
+    if not isinstance(stages := _read_json(folder / STAGES_FILE), list):
+        return {}
+    kinds = [str(stage.get("type")).rpartition(".")[2] for stage in stages if isinstance(stage, dict)]
+    settings: dict[str, object] = {"stages": kinds}
+    for path in folder.glob(f"[0-9]*_*/{MODEL_CONFIG}"):
+        if isinstance(config := _read_json(path), dict):
+            settings[path.parent.name] = {
+                name: value for name, value in config.items() if SHORT_VALUE.fullmatch(str(value))
+            }
+    return settings
+
+
+def _read_json(path: Path) -> object:
+    """Return a file's content, or None if it is missing or malformed. The weights need no settings."""
+    with suppress(OSError, ValueError):
+        return json.loads(path.read_bytes())
+    return None
 
 
 def restore_names(files: Sequence[Mapping[str, Any]], layout: Layout) -> dict[str, Any]:

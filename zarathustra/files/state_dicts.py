@@ -81,13 +81,21 @@ def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str
     if not complete:
         first, *others = min(missing.values(), key=len)
         more = f" and {len(others)} more" if others else ""
-        lacks_adapter = "lora_" in first and not any("lora_" in name for name in names)
-        remedy = MERGED if lacks_adapter else OTHER_CLASS
+        remedy = MERGED if _lacks_adapter(first, names) else OTHER_CLASS
         raise Invalid(Reason.BAD_SHAPE, f"the model lacks the project's weight `{first}`{more}. {remedy}")
     if complete[0] and len(complete) > 1:
         places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)
         raise Invalid(Reason.BAD_SHAPE, f"found several models, {places}: save the one that you mean")
     return complete[0]
+
+
+def _lacks_adapter(missing: str, names: Collection[str]) -> bool:
+    """Return whether a missing weight belongs to a peft adapter, and none of these tensors does."""
+    if "lora_" in missing:
+        return not any("lora_" in name for name in names)
+    kind = missing.partition(".default")[0].rpartition(".")[2]  # such as vera_lambda_b
+    is_adapter_weight = ".default." in f"{missing}." and kind != "modules_to_save"
+    return is_adapter_weight and not any(kind in name for name in names)
 
 
 def _validate_shape(name: str, tensor: Any, wanted: StateTensor) -> None:

@@ -48,11 +48,17 @@ def load_weights(module: nn.Module, architecture: bytes, weights: bytes, base: b
         for name in targets.keys() & one.names:
             _overwrite(targets[name], restore_tensor(one, values).reshape(targets[name].shape))
     _drop_caches(module)
-    if _computes_other_function(module, parsed, weights, base):
-        warnings.warn(OTHER_FUNCTION, stacklevel=3)
+    for difference in list_differences(module, parsed, weights, base):
+        warnings.warn(difference, stacklevel=3)
+
+
+def list_differences(module: nn.Module, architecture: Architecture, weights: bytes, base: bytes) -> list[str]:
+    """Return warnings if a module that has these weights computes something else than the project's model."""
+    differences = [OTHER_FUNCTION] if _computes_other_function(module, architecture, weights, base) else []
     # Random inputs can miss a setting that matters only for some weights or tokens, such as a norm's epsilon.
     if changes := compare_configs(module, read_list_note(base, CONFIGS_NOTE) or []):
-        warnings.warn(f"the module has {', '.join(changes)}. {OWNERS_SETTINGS}", stacklevel=3)
+        differences.append(f"the module has {', '.join(changes)}. {OWNERS_SETTINGS}")
+    return differences
 
 
 def _drop_caches(module: nn.Module) -> None:

@@ -21,7 +21,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.adapters import compare_settings, list_adapters
 from zarathustra.files.arrays import decode_arrays
-from zarathustra.files.saved_folders import MODEL_CONFIG, UNUSED, Layout, SavedFile, list_changed_settings
+from zarathustra.files.saved_folders import (
+    MODEL_CONFIG,
+    UNUSED,
+    Layout,
+    SavedFile,
+    list_changed_settings,
+    read_stage_settings,
+)
 from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.module_state import COUNTER, StateTensor
 
@@ -37,7 +44,8 @@ def record_layout(module: nn.Module, weights: Sequence[StateTensor], fixed: Sequ
         layout = []
         for path in sorted(Path(folder).rglob("*.safetensors")):
             names = _match_tensors(decode_arrays(path.read_bytes()), list_tensors(copy), known)
-            adapter, settings = _find_adapter(path, module), _find_settings(path, module)
+            adapter = _find_adapter(path, module)
+            settings = _find_settings(path, module) | read_stage_settings(path.parent)
             layout.append(SavedFile(path.relative_to(folder).as_posix(), names, adapter, settings))
         return layout
     return []

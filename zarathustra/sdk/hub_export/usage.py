@@ -51,5 +51,6 @@ def model(*batches):
     arrays = map(numpy.asarray, batches, {dtypes})
     return session.run(None, dict(zip(names, arrays))){selection}"""
 ONNX_NOTE: Final = (
-    "`model.onnx` is the function that was scored, and needs no class. It takes {takes}, and returns {returns}."
+    "`model.onnx` is the function that was scored, and needs no class. It takes {takes}, and returns {returns}, "
+    "in the same order as the owner's model."
 )

@@ -22,6 +22,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file, fetch_spec
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
+from zarathustra.telemetry.user_warnings import warn_user
 
 if TYPE_CHECKING:  # the converters are imported lazily, because files of predictions need none
     from zarathustra.converters.outputs import Wanted
@@ -108,7 +109,29 @@ async def _convert(
 async def _convert_state(reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture) -> bytes:
     """Convert the weights of an owner's module. The base is large, so it is downloaded only if it is needed."""
     base = await _fetch_base(reader, project_id) if architecture.fixed or _is_saved_by_library(model) else b""
-    return await asyncio.to_thread(encode_weights, model, architecture, base)
+    weights = await asyncio.to_thread(encode_weights, model, architecture, base)
+    if _is_own_module(model):
+        await _warn_of_other_function(reader, project_id, model, architecture, weights, base)
+    return weights
+
+
+def _is_own_module(model: Any) -> bool:
+    """Return whether a model is a torch module that `load_module` did not build from the project's graph."""
+    return hasattr(type(model), "named_modules") and not isinstance(getattr(model, "architecture", None), Architecture)
+
+
+async def _warn_of_other_function(
+    reader: Reader, project_id: ProjectId, module: Any, architecture: Architecture, weights: bytes, base: bytes
+) -> None:
+    try:
+        from zarathustra.converters.modules.loading import list_differences  # needs the extra `torch`
+
+        base = base or await _fetch_base(reader, project_id)
+        differences = await asyncio.to_thread(list_differences, module, architecture, weights, base)
+    except Exception as error:  # noqa: BLE001  (a module may raise anything, and advice must not stop a submission)
+        differences = [f"the module could not be compared with the project's model: {error}"]
+    for difference in differences:
+        warn_user(difference)
 
 
 def _is_saved_by_library(model: Any) -> bool:

@@ -23,6 +23,7 @@ from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.templates.folders import create_project
 from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.telemetry.user_warnings import print_warnings
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -63,6 +64,13 @@ async def test_contributor_gets_the_published_source_the_owners_metric_and_the_r
     assert "warning" not in rows
     weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1.0]])})
     assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
+
+    torch.nn.init.ones_(module.weight)
+    with print_warnings((printed := []).append):
+        for entry, warnings in ((module, 0), (torch.nn.Sequential(module, torch.nn.Tanh()), 1)):
+            assert (await convert_model(owner.reader, project_id, entry))[0] == weights
+            assert len(printed) == warnings
+    assert "returns other outputs" in printed[0]
 
 
 async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(market, tmp_path, monkeypatch):

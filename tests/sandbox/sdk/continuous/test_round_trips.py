@@ -18,6 +18,7 @@ from tests.kit.continuous import create, run_submission
 from tests.kit.round_trips import visitor
 from tests.kit.round_trips.models import FROM_LIBRARIES, KINDS, PEFT_METHODS, WITHOUT_LIBRARIES, build_transformer
 from tools.models import PACKAGES
+from zarathustra.converters.modules.loading import list_differences
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.module_state import ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE
 from zarathustra.formats.tensor_file import read_metadata
@@ -116,6 +117,7 @@ def check_round_trip(name, create_project, root, follow_card):
     assert_same(run_submission(root, entry, rows.numpy()).copy(), "scored")
 
     weights = encode_weights(entry, architecture, files.base)
+    assert list_differences(model, architecture, weights, files.base) == []
     for release, base in {"new": files.base, "0.8.0": as_published_by_0_8(files.base)}.items():
         champion = Artefacts.from_spec(files.spec, weights, base=base, attachments=files.attachments)
         pulled, hub = root / f"pulled-{release}", root / f"hub-{release}"

@@ -170,6 +170,34 @@ def test_folder_with_several_adapters_says_which_one_is_taken(tmp_path):
     assert warning.startswith('Taking the adapter "default"')
 
 
+def test_other_stages_of_a_sentence_transformer_are_reported(tmp_path):
+    class Embedder(nn.Linear):
+        def save_pretrained(self, folder, mode="mean", stages=("a.Pooling",)):
+            save_file(self.state_dict(), Path(folder, "model.safetensors"))
+            Path(folder, "modules.json").write_text(json.dumps([{"type": stage} for stage in stages]))
+            Path(folder, "1_Pooling").mkdir(exist_ok=True)
+            Path(folder, "1_Pooling/config.json").write_text(json.dumps({"mode": mode, "cache": "/private"}))
+
+    files, printed = convert(module := Embedder(4, 4)), []
+    for change in ({"stages": ["moved.Pooling"]}, {"mode": "cls"}, {"stages": ["a.Pooling", "a.Normalize"]}):
+        module.save_pretrained(tmp_path, **change)
+        with print_warnings(printed.append):
+            submit(files, tmp_path)
+
+    pooling, stages = printed
+    assert "mode='cls' instead of 'mean'" in pooling
+    assert "stages=['Pooling', 'Normalize'] instead of ['Pooling']" in stages
+    assert b"/private" not in files.base
+
+
+@pytest.mark.parametrize("kind", ["lora_A", "vera_lambda_b"])
+def test_merged_adapter_of_any_kind_is_named_as_the_cause(kind):
+    files = convert(nn.Sequential(OrderedDict({kind: nn.Sequential(OrderedDict(default=nn.Linear(4, 4)))})))
+
+    with pytest.raises(Invalid, match="merge_and_unload"):
+        submit(files, nn.Linear(4, 4))
+
+
 def test_saved_inner_adapter_with_other_settings_is_refused(tmp_path):
     Adapter(4).save_pretrained(tmp_path)
 

@@ -37,7 +37,7 @@ from zarathustra.sdk.module_competitions.description import (
 from zarathustra.sdk.module_competitions.leaks import check_leaks, list_captured_tensors
 from zarathustra.sdk.module_competitions.options import ModuleOptions, settle_options
 from zarathustra.sdk.module_competitions.pipeline import Pipeline, build_pipeline, convert_pipeline
-from zarathustra.sdk.module_competitions.rounds import History, continue_round, fetch_history
+from zarathustra.sdk.module_competitions.rounds import History, check_same_function, continue_round, fetch_history
 from zarathustra.sdk.module_competitions.rows import Rows, prepare_rows
 from zarathustra.sdk.module_competitions.splitting import count_leaderboard_rows
 from zarathustra.sdk.network.client import OpenReader, open_reader
@@ -94,6 +94,7 @@ def build_module_parts(
     title = folder.resolve().name
     metadata, unpublished = write_metadata(title, pipeline, own, options, validation_rows=rows.validation_rows)
     attachments, about_source = build_attachments(own)
+    changed = [] if history is None else check_same_function(history.last, own)
 
     options.progress("checking that weights cannot read the labels")
     leaks = check_leaks(pipeline, rows.public)
@@ -113,7 +114,7 @@ def build_module_parts(
         parts,
         attachments=attachments,
         notes={topic: text for topic, text in notes.items() if text},
-        warnings=[*rows.warnings, *leaks, *parts.warnings, *unpublished, *about_source],
+        warnings=[*changed, *rows.warnings, *leaks, *parts.warnings, *unpublished, *about_source],
     )
 
 
@@ -128,7 +129,7 @@ def _choose_classes(data: Any, pipeline: Pipeline, own: ModuleOptions, history: 
 
 
 def _describe_predecessor(history: History, own: ModuleOptions) -> str:
-    start = "winner is the baseline" if history.last.has_winner else "baseline stays, because nobody won"
+    start = "winner becomes the new baseline" if history.last.has_winner else "baseline stays, because nobody won"
     return f"competition {own.after}, whose {start}"
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from zarathustra.converters.modules import load_weights
+from zarathustra.converters.modules.loading import list_differences
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
@@ -87,6 +88,17 @@ def continue_round(last: FinishedRound, own: ModuleOptions, options: Options) ->
     )
     classes = own.classes or about.dataset.classes
     return replace(own, classes=classes, description=own.description or about.description), options
+
+
+def check_same_function(last: FinishedRound, own: ModuleOptions) -> list[str]:
+    """Warn if the module, which has the last round's weights, computes something else than that round's model."""
+    files = last.artefacts
+    if not list_differences(own.module, files.spec.fixed_architecture, files.parameters, files.base):
+        return []
+    return [
+        f"Your module has other code or settings than that of competition {own.after}, so the baseline can be much "
+        "worse than its winner, and you would pay for that progress again. Check your constructor's arguments."
+    ]
 
 
 def list_released_rows(history: History, test: Arrays, inputs: Sequence[str]) -> tuple[dict[str, Arrays], list[str]]:

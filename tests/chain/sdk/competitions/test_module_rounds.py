@@ -20,6 +20,11 @@ from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
+class Saturating(Classifier):
+    def forward(self, x):
+        return super().forward(x).tanh()
+
+
 async def win(contest, folder, module):
     """Publish a folder, and take one entry up to its verdict. Return the contest and its dispute period."""
     project = await fit_to_network(contest.reader, load_project(folder))
@@ -59,3 +64,8 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
             assert draft.warnings[0].count("800 repeat rows of competition") == number
             about = draft.artefacts.spec.metadata
             assert (about.predecessor, about.dataset.classes) == (contest.project_id, ("a", "b", "c"))
+
+        module = Saturating()
+        with pytest.warns(UserWarning, match="returns other outputs"):
+            draft = await create(4, after=contest.project_id)
+        assert "you would pay for that progress again" in draft.warnings[0]

@@ -9,6 +9,7 @@ from zarathustra.core.reasons import Reason
 FAILED = 1
 TRY_LATER = 3
 TIMED_OUT = 4
+FULL_QUEUES = ("TooManyPending", "TooManyPendingOfAccount")
 MAY_HAVE_MOVED = (
     "If the network has moved, run `zarathustra network add PROFILE URL` with its new address. "
     "`zarathustra network list` shows your profiles."
@@ -32,6 +33,8 @@ def describe_error(error: ZarathustraError) -> str:
     if error.details.get("error") == "NothingToWithdraw":  # routine, so the contract's call is of no interest
         headline = f"zarathustra: {error.reason.code}: there is nothing to withdraw"
         return "\n".join((headline, explain_revert(error), *getattr(error, "__notes__", ())))
+    if error.details.get("error") in FULL_QUEUES:  # routine too, and the message has the remedy
+        return "\n".join((f"zarathustra: {error.reason.code}: {error.message}", *getattr(error, "__notes__", ())))
     return "\n".join((f"zarathustra: {error}", *_list_explanations(error)))
 
 

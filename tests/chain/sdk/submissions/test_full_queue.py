@@ -10,6 +10,7 @@ from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OWNER, Verdict
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, BETTER_PARAMETERS
 from tests.kit.waiting import within
+from zarathustra.cli.errors import describe_error
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
@@ -73,6 +74,7 @@ async def test_refusal_says_what_to_do_without_waiting_and_after_a_timeout(queue
         with pytest.raises(Invalid, match=r"queue is full.*submit --wait") as caught:
             await within(queue.submit(seconds))
         assert (caught.value.reason, caught.value.details["error"]) == (Reason.REVERTED, "TooManyPending")
+        assert describe_error(caught.value).endswith("waits for a free slot")
     assert not queue.list_tickets()
 
 

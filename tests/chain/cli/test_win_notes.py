@@ -25,6 +25,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.relaying.win_notes import WinNotes, put_win_note
 from zarathustra.sdk.network.config import load_network_file, save_network
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.telemetry.user_warnings import print_warnings
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 pytestmark = pytest.mark.usefixtures("run")
@@ -110,7 +111,10 @@ async def test_winner_can_change_its_note_until_the_win_is_overturned(world, run
     project = open_api(tmp_path, "ada").project(2)
     submission = await asyncio.to_thread(project.commit, tmp_path / "half.safetensors", force=True, note="Draft")
     await asyncio.to_thread(project.attach_write_up, "Second")
-    await asyncio.to_thread(submission.reveal)
+    with print_warnings((printed := []).append):
+        await asyncio.to_thread(open_api(tmp_path, "owner").project(2).submission(1).reveal)
+        await asyncio.to_thread(submission.reveal)
+    assert ["belongs to another account" in warning for warning in printed] == [True]
     task_id = await world.win()
     assert await asyncio.to_thread(project.fetch_write_up) == "Second"
     running.relayer.context.database.write("UPDATE win_notes SET text = 'Forged'")

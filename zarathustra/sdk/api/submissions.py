@@ -3,6 +3,7 @@
 import asyncio
 from dataclasses import dataclass, field
 
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import Outcome
@@ -20,6 +21,7 @@ from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submis
 from zarathustra.sdk.submissions.notes import send_saved_note
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress, log_reward
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.telemetry.user_warnings import warn_user
 
 
 @dataclass(frozen=True)
@@ -74,6 +76,13 @@ class SubmissionHandle:
         async def reveal_if_needed(client: Client, tickets: TicketFolder) -> None:
             if entered := await self._reveal(client, tickets):
                 entered.end(tickets, is_final=False)
+                return
+            submission = await client.reader.market.fetch_submission(self.project_id, self.index)
+            if submission.status is SubmissionStatus.COMMITTED:
+                author = format_address(submission.contributor)
+                warn_user(
+                    f"Nothing was revealed, because submission {self.index} belongs to another account, {author}."
+                )
 
         self.network.act(reveal_if_needed)
 

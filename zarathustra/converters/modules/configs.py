@@ -25,7 +25,9 @@ def select_settings(config: Any) -> dict[str, object]:
     for name, value in config.to_diff_dict().items():
         if hasattr(nested := getattr(config, name, None), "to_diff_dict"):
             settings[name] = select_settings(nested)
-        elif name in declared and name not in ("id2label", "label2id") and not re.search(r"[/\\]", str(value)):
+        elif name == "id2label" and value:
+            settings["num_labels"] = len(value)
+        elif name in declared and name != "label2id" and not re.search(r"[/\\]", str(value)):
             settings[name] = value
     return settings
 

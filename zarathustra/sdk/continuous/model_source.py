@@ -10,14 +10,12 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from pprint import pformat
 from textwrap import indent
 from types import FunctionType
 from typing import Any, Final
 
 import torch
 
-from zarathustra.converters.modules.configs import find_configs, select_settings
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.modules.state import describe_tensors, list_trainable, require_initialized
 from zarathustra.converters.modules.trainability import format_names
@@ -30,6 +28,7 @@ from zarathustra.files.user_files import read_text
 from zarathustra.files.weights import read_checkpoint, read_saved_files
 from zarathustra.formats.module_state import ATTRIBUTE, StateTensor
 from zarathustra.scoring.equivalent import restore_tensor
+from zarathustra.sdk.continuous.layer_settings import describe_settings
 from zarathustra.sdk.continuous.own_code import OwnFile
 
 MAX_SOURCE_BYTES: Final = 2**22
@@ -125,7 +124,10 @@ def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapp
     definitions = {name: _define_function(name, function) for name, function in named.items()}
     files = {kind: Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or "") for kind in classes}
     own = [path for kind, path in files.items() if path.is_file() and not _is_installed(kind.__module__, path)]
-    listing = indent(f"The project's model has these layers:\n{module!r}\n{_describe_configs(module)}", "# ")
+    own_classes = {kind for kind, path in files.items() if path in own or not path.is_file()}
+    listing = indent(
+        f"The project's model has these layers:\n{module!r}\n{describe_settings(module, own_classes)}", "# "
+    )
     published = [path for path in own if path in (own[0], *map(files.get, [call, *helpers]))]
     needed = {path: {kind.__name__ for kind in files if files[kind] == path} for path in published}
     for helper, definition in zip(helpers, definitions.values(), strict=True):
@@ -133,15 +135,6 @@ def find_source(module: torch.nn.Module, call: object = None, *, functions: Mapp
             needed[files[helper]].update(*map(_list_global_names, ast.parse(definition).body))
     sources = [_extract_definitions(read_own_file(path), names) for path, names in needed.items()]
     return "\n\n\n".join([*sources, *filter(None, definitions.values()), listing]).lstrip()
-
-
-def _describe_configs(module: torch.nn.Module) -> str:
-    """List the configs of transformers, because the layers do not show settings such as the number of heads."""
-    descriptions = [
-        f"Its {type(config).__name__} has these settings:\n{pformat(select_settings(config), compact=True)}\n"
-        for config in find_configs(module)
-    ]
-    return "".join(dict.fromkeys(descriptions))
 
 
 def _get_definition(function: object) -> Any:

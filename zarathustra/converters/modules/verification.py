@@ -120,15 +120,22 @@ def encode_own_weights(module: nn.Module, architecture: Architecture) -> bytes:
 
 def differs_from_project(module: nn.Module, architecture: Architecture, weights: bytes, base: bytes) -> bool:
     """Return whether a module disagrees with the engine on random inputs. A module that rejects them does not."""
-    with torch.random.fork_rng(devices=[]), suppress(Invalid):
-        torch.default_generator.manual_seed(0)
-        dtypes = {"float32": get_float_type(module), "int64": torch.int64, "bool": torch.bool}
-        batch = [torch.rand(ROWS, *one.shape).to(dtypes[one.dtype]) for one in architecture.takes]
-        own = copy_for_evaluation(module)
-        own.register_forward_hook(_keep_tensors)
-        expected, limits = _compute_reference(own, batch)
-        found = _run_engine(architecture, weights, base, batch)
-        return found.shape != expected.shape or bool(_find_errors(found, expected, limits).any())
+    dtypes = {"float32": get_float_type(module), "bool": torch.bool}
+    # Attention kernels disagree on a mask of zeros, so integers are 0 only if the module rejects 1.
+    for integer in (1, 0):
+        with torch.random.fork_rng(devices=[]), suppress(Invalid):
+            torch.default_generator.manual_seed(0)
+            batch = [
+                torch.full((ROWS, *taken.shape), integer)
+                if taken.dtype == "int64"
+                else torch.rand(ROWS, *taken.shape).to(dtypes[taken.dtype])
+                for taken in architecture.takes
+            ]
+            own = copy_for_evaluation(module)
+            own.register_forward_hook(_keep_tensors)
+            expected, limits = _compute_reference(own, batch)
+            found = _run_engine(architecture, weights, base, batch)
+            return found.shape != expected.shape or bool(_find_errors(found, expected, limits).any())
     return False
 
 

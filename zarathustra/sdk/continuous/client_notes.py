@@ -46,7 +46,7 @@ def convert_with_notes(
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
             observed[LAYOUT_NOTE] = encode_layout(layout)
-        # Clients compare a plain module with the graph, but only on the token 0, because they know no valid others.
+        # Clients compare a plain module with the graph, but only on one token, because they know no valid others.
         if not is_plain or any(taken.dtype == "int64" for taken in architecture.takes):
             batch = [torch.as_tensor(rows[[0, -1]]) for rows in example]
             calls = [describe_call("", method, batch[:inputs], {})] if method else []

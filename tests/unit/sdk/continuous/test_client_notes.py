@@ -15,6 +15,7 @@ from torch import nn
 from tests.kit.round_trips.models import Renaming, build_layers
 from zarathustra import Invalid, to_torch
 from zarathustra.converters.modules import load_weights
+from zarathustra.converters.modules.loading import list_differences
 from zarathustra.files.adapters import describe_adapter, describe_first_adapter
 from zarathustra.files.saved_folders import read_layout
 from zarathustra.files.weights import encode_weights
@@ -101,15 +102,30 @@ def test_other_activation_is_noticed_if_only_the_contributor_returns_a_cache():
         load_weights(Decoder(nn.GELU), *files)
 
 
-def test_other_activation_is_noticed_if_the_token_zero_hides_it():
+def test_other_activation_is_noticed_if_a_padding_token_hides_it():
     def build(activation):
-        return nn.Sequential(nn.Embedding(9, 4, padding_idx=0), activation())
+        return nn.Sequential(nn.Embedding(9, 4, padding_idx=1), activation())
 
     files = convert_with_notes(build(nn.SiLU), [torch.arange(9).reshape(3, 3)], method="", inputs=1)
 
     load_weights(build(nn.SiLU), *files)
     with pytest.warns(UserWarning, match="returns other outputs"):
         load_weights(build(nn.GELU), *files)
+
+
+def test_attention_kernels_that_differ_only_on_an_empty_mask_get_no_warning():
+    class Attending(nn.Linear):
+        def forward(self, x, mask):
+            return super().forward(x).masked_fill(mask == 0, -1e9).softmax(-1)
+
+    class Fused(Attending):
+        def forward(self, x, mask):
+            return super().forward(x, mask) * mask
+
+    files = convert_with_notes(Fused(4, 4), [X, torch.ones(3, 4, dtype=torch.int64)], method="", inputs=2)
+
+    load_weights(loaded := Attending(4, 4), *files)
+    assert not list_differences(loaded, parse_architecture(files.architecture), *files[1:])
 
 
 def test_other_config_is_noticed_even_if_random_inputs_give_the_same_outputs():

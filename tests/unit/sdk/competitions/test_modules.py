@@ -10,7 +10,7 @@ import torch
 from click.testing import CliRunner
 from safetensors.numpy import load
 from torch import nn
-from torch.utils.data import Subset, TensorDataset
+from torch.utils.data import ConcatDataset, Subset, TensorDataset
 
 from tests.kit import module_competitions
 from tests.kit.module_competitions import Classifier, build_rows, create, cross_entropy
@@ -77,7 +77,7 @@ def test_public_files_have_no_hidden_row_and_no_leaderboard_label(tmp_path):
 def as_torchvision(rows, names):
     data = TensorDataset(torch.tensor(rows["x"]), torch.tensor(rows["label"]))
     data.classes = list(names)
-    return Subset(data, range(len(data)))
+    return Subset(ConcatDataset([data]), range(len(data)))
 
 
 def as_hugging_face(rows, names):
@@ -90,7 +90,7 @@ def as_hugging_face(rows, names):
 def test_rows_that_number_the_classes_differently_are_refused(tmp_path, build):
     parts = {"data": build(TRAIN, "abc"), "test": build(TEST, "abc")}
     for part in ("test", "validation"):
-        with pytest.raises(Invalid, match=f"'c' is number 2 in the training rows, but 1 in the {part} rows"):
+        with pytest.raises(Invalid, match=f"'c' is number 2, but 1 in the {part} rows"):
             create(tmp_path / "p", **parts | {part: build(build_rows(1000, 2), "acb")})
     assert create(tmp_path / "p", **parts).artefacts.spec.metadata.dataset.classes == ("a", "b", "c")
 

@@ -2,16 +2,20 @@
 
 import inspect
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from enum import Enum
 from numbers import Number
 from pprint import pformat
 from types import CodeType
-from typing import Final
+from typing import Any, Final
 
 from torch import nn
 
 from zarathustra.converters.modules.configs import find_configs, select_settings
 
+# torch prints none of their settings.
+WITHOUT_REPR: Final = (nn.MultiheadAttention, nn.TransformerEncoderLayer, nn.TransformerDecoderLayer)
 MAX_ITEMS: Final = 16  # a longer list is data
 KEYWORD: Final = re.compile(r"[A-Za-z_]{1,16}")  # such as "mean", but no path or key
 
@@ -23,17 +27,29 @@ def describe_settings(module: nn.Module, own_classes: Collection[type]) -> str:
         for config in find_configs(module)
     ]
     for path, layer in module.named_modules():
-        if type(layer) in own_classes and (settings := ", ".join(_iter_settings(layer))):
+        if type(layer) not in own_classes and not isinstance(layer, WITHOUT_REPR):
+            continue
+        if settings := ", ".join(_iter_settings(vars(layer), _list_used_names(type(layer)))):
             lines.append(f"{path or 'The model'} has {settings}\n")
     return "".join(dict.fromkeys(lines))
 
 
-def _iter_settings(layer: nn.Module) -> Iterator[str]:
+def _iter_settings(attributes: Mapping[Any, object], used: Collection[str], prefix: str = "") -> Iterator[str]:
     """Yield only attributes that `forward` reads. Their effect is in the public graph, and others may be private."""
-    used = _list_used_names(type(layer))
-    for name, value in vars(layer).items():
-        if name in used and name != "training" and (text := _format_value(value)):
-            yield f"{name}={text}"
+    for name, value in attributes.items():
+        if name not in used or name == "training":
+            continue
+        if text := _format_value(value):
+            yield f"{prefix}{name}={text}"
+        if prefix:  # one level is enough for an object of options, and cannot run in a cycle
+            continue
+        if inspect.isfunction(value):
+            with suppress(ValueError):  # a captured variable has been deleted
+                captured = inspect.getclosurevars(value).nonlocals
+                yield from _iter_settings(captured, captured.keys(), f"{name}.")
+        else:
+            options = value if isinstance(value, Mapping) else getattr(value, "__dict__", {})
+            yield from _iter_settings(options, used, f"{name}.")
 
 
 def _list_used_names(kind: type) -> set[str]:
@@ -42,7 +58,8 @@ def _list_used_names(kind: type) -> set[str]:
     while pending:
         code = pending.pop()
         pending += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
-        for name in set(code.co_names) - names:
+        keys = [constant for constant in code.co_consts if isinstance(constant, str)]
+        for name in {*code.co_names, *keys} - names:
             names.add(name)
             pending += _list_method_code(kind, name)
     return names
@@ -56,7 +73,7 @@ def _list_method_code(kind: type, name: str) -> list[CodeType]:
 
 def _format_value(value: object) -> str:
     """Return a number, a word, a function's name or a short list of those as text, and "" for anything else."""
-    if value is None or isinstance(value, Number):
+    if value is None or isinstance(value, Number | Enum):
         return str(value)
     if isinstance(value, str):
         return repr(value) if KEYWORD.fullmatch(value) else ""

@@ -9,7 +9,9 @@ model.load_state_dict(load_file(f"{folder}/model.safetensors"))"""
 STATE_DICT_NOTE: Final = "For PyTorch, `model` must be a new instance of the owner's class."
 SOURCE_NOTE: Final = (
     " `model.py` describes the owner's model. Use the same settings, such as the activation or the number of heads, "
-    "because loading checks only names and shapes. Nobody has checked that file, so read it before you import it."
+    "because loading checks only names and shapes. The description can be incomplete, so check your class once with "
+    "`zarathustra.load_champion` on the pulled project, which compares outputs. "
+    "Nobody has checked that file, so read it before you import it."
 )
 
 # `PeftModel.from_pretrained` would skip tensors that it does not expect, and would keep the base's own weights.

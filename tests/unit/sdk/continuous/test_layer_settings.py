@@ -27,3 +27,20 @@ def test_source_lists_what_forward_reads_but_no_path_and_no_unused_attribute():
     assert source.endswith("# 0 has gain=1.7, shifts=[0, 1], activation=tanh, pooling='mean'\n")
     assert "private" not in source
     assert "4711" not in source
+
+
+def test_source_lists_the_settings_in_options_closures_and_torchs_attention():
+    class Encoder(nn.Module):
+        def __init__(self, temperature):
+            super().__init__()
+            self.layer = nn.TransformerEncoderLayer(8, 4, 8, activation="gelu", norm_first=True)
+            self.options, self.cool = {"skip": 0.4, "password": "private"}, lambda x: x / temperature
+
+        def forward(self, x):
+            return self.cool(self.layer(x)) + self.options["skip"] * x
+
+    source = find_source(Encoder(2.5))
+
+    for setting in ("options.skip=0.4", "cool.temperature=2.5", "num_heads=4", "activation=gelu", "norm_first=True"):
+        assert setting in source
+    assert "private" not in source

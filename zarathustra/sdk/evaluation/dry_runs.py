@@ -60,6 +60,7 @@ FAILURES: Final = {
 MAX_DRAWINGS: Final = 8
 DRAWING_SECONDS: Final = 15.0  # after which no further seed is tried
 NOTABLE_CAP_LOSS: Final = 0.02
+OUTLIER: Final = 2_000_000  # scores are logarithmic, so this is about seven times the champion's worst loss
 CLEAR_MAJORITY: Final = 0.75  # of the rounds; an equally good model leads in about half
 OTHER_FROZEN_WEIGHTS: Final = (
     "If this is an adapter's folder that does well in torch, it was probably trained on other frozen weights than the "
@@ -242,13 +243,17 @@ def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:
 
 
 def check_rare_failures(champion: Sequence[Micro], challenger: Sequence[Micro]) -> list[str]:
-    """Return a warning if a few bad rounds outweigh a model's lead in the others."""
-    leads = sum(own > other for own, other in zip(challenger, champion, strict=True))
-    if leads < CLEAR_MAJORITY * len(champion) or pool_scores(challenger) >= pool_scores(champion):
+    """Return a warning if a model leads in most rounds, but is far worse in a few."""
+    rounds, leads = len(champion), sum(own > other for own, other in zip(challenger, champion, strict=True))
+    if leads < CLEAR_MAJORITY * rounds:
+        return []
+    is_behind = pool_scores(challenger) < pool_scores(champion)
+    has_outlier = min(challenger) < min(champion) - OUTLIER
+    if not (is_behind or has_outlier):
         return []
     return [
-        f"Your model beats the champion in {leads} of {len(champion)} rounds, but is worse on average, because it "
-        "fails badly on rare inputs. Its verdict depends on whether the test includes one, so its chance is uncertain."
+        f"Your model beats the champion in {leads} of {rounds} rounds, but fails badly on rare inputs. Its verdict and "
+        "its reward depend on whether the test includes one, so these estimates are uncertain."
     ]
 
 

@@ -1,6 +1,7 @@
 """Reads a data set's class names, and checks that all its parts number the classes in the same way."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Any
 
 from torch.utils.data import ConcatDataset, Subset
@@ -22,9 +23,17 @@ def find_class_names(data: Any, column: str) -> Sequence[str]:
         feature = features.get(column)
         names = getattr(getattr(feature, "feature", feature), "names", None)  # a row may have a list of labels
     else:
-        may_be_renumbered = getattr(data, "target_transform", None) is not None
-        names = None if may_be_renumbered else getattr(data, "classes", None)
+        names = getattr(data, "classes", None)
+        if isinstance(names, list) and not _keeps_numbers(getattr(data, "target_transform", None), len(names)):
+            return ()
     return [str(name) for name in names] if isinstance(names, list) else ()
+
+
+def _keeps_numbers(transform: Any, classes: int) -> bool:
+    """Return whether torchvision's `target_transform` leaves each class its number, as `torch.tensor` does."""
+    with suppress(Exception):  # the owner's function may raise anything
+        return transform is None or all(int(transform(number)) == number for number in range(classes))
+    return False
 
 
 def require_same_classes(training: Any, other: Any, columns: Iterable[str], subject: str) -> None:

@@ -76,7 +76,7 @@ def test_public_files_have_no_hidden_row_and_no_leaderboard_label(tmp_path):
 
 def as_torchvision(rows, names):
     data = TensorDataset(torch.tensor(rows["x"]), torch.tensor(rows["label"]))
-    data.classes = list(names)
+    data.classes, data.target_transform = list(names), torch.tensor
     return Subset(ConcatDataset([data]), range(len(data)))
 
 

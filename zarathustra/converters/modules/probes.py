@@ -1,8 +1,9 @@
 """Probes: recorded calls that tell whether a contributor's class computes what the owner's does.
 
 A project's graph may include the owner's `call` or loss, which contributors do not run, so their module cannot be
-compared with it. Creation therefore watches how that code calls the module, repeats those calls with seeded inputs and
-weights, and records some outputs. A probe holds only the shapes and ranges of its inputs, and no data.
+compared with it. Nor do contributors know the range of its inputs. Creation therefore watches how the module is called,
+repeats those calls with seeded inputs and weights, and records some outputs. A probe holds only the shapes and ranges
+of its inputs, and no data.
 """
 
 import json
@@ -29,6 +30,7 @@ MAX_PROBES: Final = 8
 MAX_ELEMENTS: Final = 2**24  # of a probe's inputs, so that an owner cannot make us allocate any amount
 SAMPLED_VALUES: Final = 32  # of each output
 TOLERANCE: Final = 2e-4  # relative to an output's largest value
+WIDER: Final = 10  # times the example's range, so that a probe also reaches limits such as those of `clamp`
 FORWARD: Final = "__call__"
 
 Probe = dict[str, Any]
@@ -62,7 +64,8 @@ def record_probes(module: nn.Module, weights: Sequence[StateTensor], calls: Sequ
     """Return the calls with their outputs and tolerances as JSON, without those that fail on seeded inputs."""
     seeded, probes = copy_with_seeded_weights(module, weights), []
     jittered = perturb(seeded, [weight.name for weight in weights], JITTER)
-    for call in calls[:MAX_PROBES]:
+    wider_calls = [wider for call in calls if (wider := _widen(call)) != call]
+    for call in [*calls, *wider_calls][:MAX_PROBES]:
         with suppress(Exception):  # the owner's code may raise anything
             outputs, nearby = {}, _run(jittered, call)
             for name, values in _run(seeded, call).items():
@@ -97,6 +100,18 @@ def _describe(value: Any) -> Any:
     if value is None or isinstance(value, int | float | str):
         return value
     raise TypeError(f"a probe cannot hold a {type(value).__name__}")
+
+
+def _widen(described: Any) -> Any:
+    """Return a described call or argument whose floats have a wider range."""
+    match described:
+        case {"dtype": str(name), "low": low, "high": high} if "float" in name:
+            return {**described, "low": WIDER * low, "high": WIDER * high}
+        case dict():
+            return {key: _widen(item) for key, item in described.items()}
+        case list():
+            return [_widen(item) for item in described]
+    return described
 
 
 def _build(described: Any, floats: torch.dtype, sizes: list[int]) -> Any:

@@ -67,7 +67,8 @@ class SubmissionHandle:
     def reveal(self) -> None:
         """Wait for the submission's turn and reveal the model. It is safe to call this more than once.
 
-        If the model cannot beat a new champion by then, it is forfeited for one fee and stays private.
+        If the model cannot beat a new champion by then, it is forfeited for one fee and stays private. For another
+        account's submission, this only logs a warning.
 
         Raises:
             Invalid: The model is not revealed yet, and this machine does not have the ticket that `commit` saved.

@@ -31,8 +31,7 @@ def convert_with_notes(
 ) -> ConvertedModule:
     """Convert a module, or a view of it from `replace_forward`, which may pass its first `inputs` to a `method`."""
     module, notes = _restore_forward(view), {}
-    is_plain = type(module) is type(view)
-    if not is_plain:
+    if type(module) is not type(view):
         notes[CALL_NOTE] = "custom"
     if adapter := describe_adapter(module):
         notes[ADAPTER_CONFIG] = adapter.decode()
@@ -46,12 +45,10 @@ def convert_with_notes(
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
             observed[LAYOUT_NOTE] = encode_layout(layout)
-        # Clients compare a plain module with the graph, but only on one token, because they know no valid others.
-        if not is_plain or any(taken.dtype == "int64" for taken in architecture.takes):
-            batch = [torch.as_tensor(rows[[0, -1]]) for rows in example]
-            calls = [describe_call("", method, batch[:inputs], {})] if method else []
-            observed[PROBES_NOTE] = record_probes(module, architecture.weights, calls + observe_calls(view, batch))
-    return _add_notes(converted, observed) if observed else converted
+        batch = [torch.as_tensor(rows[[0, -1]]) for rows in example]
+        calls = [describe_call("", method, batch[:inputs], {})] if method else []
+        observed[PROBES_NOTE] = record_probes(module, architecture.weights, calls + observe_calls(view, batch))
+    return _add_notes(converted, observed)
 
 
 def get_method_name(call: object) -> str:

@@ -113,6 +113,18 @@ def test_other_activation_is_noticed_if_a_padding_token_hides_it():
         load_weights(build(nn.GELU), *files)
 
 
+@pytest.mark.parametrize("call", [None, lambda m, x: m(x).sum(1)])
+def test_other_limit_is_noticed_although_the_example_does_not_reach_it(call):
+    def build(limit):
+        return nn.Sequential(nn.Linear(4, 4), nn.Hardtanh(-limit, limit))
+
+    files = convert(build(6), call)
+
+    load_weights(build(6), *files)
+    with pytest.warns(UserWarning, match="returns other outputs"):
+        load_weights(build(9), *files)
+
+
 def test_attention_kernels_that_differ_only_on_an_empty_mask_get_no_warning():
     class Attending(nn.Linear):
         def forward(self, x, mask):

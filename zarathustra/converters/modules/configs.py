@@ -1,14 +1,10 @@
 """The configs of the transformers models in a module. They hold settings that neither layers nor tensors show."""
 
 import inspect
-import json
 import re
-from collections.abc import Sequence
 from typing import Any
 
 from torch import nn
-
-from zarathustra.files.saved_folders import list_changed_settings
 
 
 def find_configs(module: nn.Module) -> list[Any]:
@@ -30,15 +26,3 @@ def select_settings(config: Any) -> dict[str, object]:
         elif name in declared and name != "label2id" and not re.search(r"[/\\]", str(value)):
             settings[name] = value
     return settings
-
-
-def record_configs(module: nn.Module) -> list[dict[str, object]]:
-    """Return the public settings of each config, as they read after a round trip through JSON."""
-    return [json.loads(json.dumps(select_settings(config), default=str)) for config in find_configs(module)]
-
-
-def compare_configs(module: nn.Module, owners: Sequence[object]) -> list[str]:
-    """Describe the settings in which a module differs from the owner's, if both have equally many configs."""
-    if not owners or len(found := record_configs(module)) != len(owners):
-        return []
-    return [change for pair in zip(found, owners, strict=True) for change in list_changed_settings(*pair)]

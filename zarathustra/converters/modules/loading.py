@@ -7,7 +7,7 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.graph.builder import Array
-from zarathustra.converters.modules.configs import compare_configs
+from zarathustra.converters.modules.layer_settings import compare_with_record
 from zarathustra.converters.modules.probes import fails_probes
 from zarathustra.converters.modules.state import require_initialized
 from zarathustra.converters.modules.verification import differs_from_project
@@ -24,7 +24,7 @@ from zarathustra.scoring.equivalent import restore_tensor
 
 OTHER_FUNCTION = (
     "the module has the project's tensors, but returns other outputs than the project's model on random inputs. "
-    "Check that its `forward`, its precision and its constructor's arguments are the owner's. If it caches "
+    "Check that its `forward`, its precision and its constructor's arguments are those in model.py. If it caches "
     "results, pass an instance that has not run yet"
 )
 
@@ -56,7 +56,7 @@ def list_differences(module: nn.Module, architecture: Architecture, weights: byt
     """Return warnings if a module that has these weights computes something else than the project's model."""
     differences = [OTHER_FUNCTION] if _computes_other_function(module, architecture, weights, base) else []
     # Random inputs can miss a setting that matters only for some weights or tokens, such as a norm's epsilon.
-    if changes := compare_configs(module, read_list_note(base, CONFIGS_NOTE) or []):
+    if changes := compare_with_record(module, read_list_note(base, CONFIGS_NOTE) or []):
         differences.append(f"the module has {', '.join(changes)}. {OWNERS_SETTINGS}")
     return differences
 

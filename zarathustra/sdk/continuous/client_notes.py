@@ -10,7 +10,7 @@ import torch
 from torch import nn
 
 from zarathustra.converters.modules import ConvertedModule, convert_module
-from zarathustra.converters.modules.configs import record_configs
+from zarathustra.converters.modules.layer_settings import record_settings
 from zarathustra.converters.modules.probes import describe_call, observe_calls, record_probes
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.patched_methods import view_as
@@ -39,9 +39,7 @@ def convert_with_notes(
         notes[ADAPTERS_NOTE] = json.dumps([config.decode() for config in adapters])
     converted = convert_module(view, tuple(example), notes, formats=formats)
 
-    architecture, observed = parse_architecture(converted.architecture), {}
-    if configs := record_configs(module):
-        observed[CONFIGS_NOTE] = json.dumps(configs)
+    architecture, observed = parse_architecture(converted.architecture), {CONFIGS_NOTE: record_settings(module)}
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
         if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
             observed[LAYOUT_NOTE] = encode_layout(layout)

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import torch
 
+from zarathustra.converters.modules.layer_settings import describe_settings
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.modules.state import describe_tensors, list_trainable, require_initialized
 from zarathustra.converters.modules.trainability import format_names
@@ -28,7 +29,6 @@ from zarathustra.files.user_files import read_text
 from zarathustra.files.weights import read_checkpoint, read_saved_files
 from zarathustra.formats.module_state import ATTRIBUTE, StateTensor
 from zarathustra.scoring.equivalent import restore_tensor
-from zarathustra.sdk.continuous.layer_settings import describe_settings
 from zarathustra.sdk.continuous.own_code import OwnFile
 
 MAX_SOURCE_BYTES: Final = 2**22

@@ -11,7 +11,7 @@ SOURCE_NOTE: Final = (
     " `model.py` describes the owner's model. Use the same settings, such as the activation or the number of heads, "
     "because loading checks only names and shapes. The description can be incomplete, so check your class once with "
     "`zarathustra.load_champion` on the pulled project, which compares outputs. "
-    "Nobody has checked that file, so read it before you import it."
+    "Nobody has checked `model.py`, so read it before you import it."
 )
 
 # `PeftModel.from_pretrained` would skip tensors that it does not expect, and would keep the base's own weights.

@@ -121,8 +121,19 @@ def test_other_limit_is_noticed_although_the_example_does_not_reach_it(call):
     files = convert(build(6), call)
 
     load_weights(build(6), *files)
-    with pytest.warns(UserWarning, match="returns other outputs"):
+    with pytest.warns(UserWarning, match="max_val=9"), pytest.warns(UserWarning, match="returns other outputs"):
         load_weights(build(9), *files)
+
+
+def test_other_argument_is_named_even_if_no_random_input_shows_it():
+    def build(limit, rate):
+        return nn.Sequential(nn.Linear(4, 4), nn.Hardtanh(0, limit), nn.Dropout(rate), nn.BatchNorm1d(4, momentum=rate))
+
+    files = convert(build(1000, 0.1))
+
+    load_weights(build(1000.0, 0.5), *files)
+    with pytest.warns(UserWarning, match=r"1\.Hardtanh\.max_val=2000 instead of 1000"):
+        load_weights(build(2000, 0.1), *files)
 
 
 def test_attention_kernels_that_differ_only_on_an_empty_mask_get_no_warning():

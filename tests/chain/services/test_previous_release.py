@@ -27,6 +27,7 @@ from tests.kit.scoring.evaluator_service import wait_until_ready
 from tests.kit.store.stores import serve_store
 from tests.kit.uploads import build_large_model, prepare_for
 from tests.kit.waiting import until, within
+from zarathustra.chain.block_time import EthereumBlocks
 from zarathustra.chain.contract_releases import FIFTH, FOURTH
 from zarathustra.chain.deployments.deploy import add_gateways
 from zarathustra.chain.deployments.deployment import dump_record
@@ -109,7 +110,10 @@ class Programs:
 
     async def use_sdk(self, statement: str, **variables: object) -> None:
         variables.setdefault("key", int.from_bytes(ACCOUNTS[OWNER].reveal()))
-        (self.contest.folder / "variables").write_bytes(pickle.dumps(variables))
+        with (self.contest.folder / "variables").open("wb") as file:
+            pickler = pickle.Pickler(file)
+            pickler.dispatch_table = {EthereumBlocks: lambda blocks: (int, (int(blocks),))}  # 0.4.0 lacks this class
+            pickler.dump(variables)
         async with self.start(USE_SDK.format(statement)) as process:
             assert await asyncio.wait_for(process.wait(), CLIENT_SECONDS) == 0
 

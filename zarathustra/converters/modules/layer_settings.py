@@ -32,7 +32,8 @@ def describe_settings(module: nn.Module, own_classes: Collection[type]) -> str:
     for path, layer in module.named_modules():
         if type(layer) not in own_classes and not isinstance(layer, WITHOUT_REPR):
             continue
-        if settings := ", ".join(_iter_settings(vars(layer), _list_used_names(type(layer)))):
+        found = _iter_settings(vars(layer), _list_used_names(type(layer)))
+        if settings := ", ".join(f"{name}={text}" for name, value in found if (text := _format_value(value))):
             lines.append(f"{path or 'The model'} has {settings}\n")
     return "".join(dict.fromkeys(lines))
 
@@ -49,27 +50,29 @@ def compare_with_record(module: nn.Module, owners: Sequence[object]) -> list[str
     return [change for pair in zip(found, owners, strict=True) for change in list_changed_settings(*pair)]
 
 
-def _iter_arguments(layer: nn.Module, path: str) -> Iterator[tuple[str, float]]:
+def _iter_arguments(layer: nn.Module, path: str) -> Iterator[tuple[str, object]]:
     """Yield the numbers that a constructor takes and `forward` reads. Other attributes may change during training."""
     if hasattr(getattr(layer, "config", None), "to_diff_dict"):
         return
     kind = type(layer)
     declared = {name for code in _list_method_code(kind, "__init__") for name in code.co_varnames}
-    for name in sorted(declared & _list_used_names(kind)):
-        value, label = vars(layer).get(name, ""), f"{kind.__name__}.{name}"
-        if type(value) in (int, float) and not TRAINING_ONLY.search(label):
+    for name, value in _iter_settings(vars(layer), _list_used_names(kind)):
+        label, is_declared = f"{kind.__name__}.{name}", not declared.isdisjoint(name.split("."))
+        numbers = value if isinstance(value, tuple | list) and len(value) <= MAX_ITEMS else [value]
+        if is_declared and all(type(number) in (int, float) for number in numbers) and not TRAINING_ONLY.search(label):
             yield path + label, value
     for name, child in layer.named_children():
         yield from _iter_arguments(child, f"{path}{name}.")
 
 
-def _iter_settings(attributes: Mapping[Any, object], used: Collection[str], prefix: str = "") -> Iterator[str]:
+def _iter_settings(
+    attributes: Mapping[Any, object], used: Collection[str], prefix: str = ""
+) -> Iterator[tuple[str, Any]]:
     """Yield only attributes that `forward` reads. Their effect is in the public graph, and others may be private."""
     for name, value in attributes.items():
         if name not in used or name == "training":
             continue
-        if text := _format_value(value):
-            yield f"{prefix}{name}={text}"
+        yield prefix + name, value
         if prefix:  # one level is enough for an object of options, and cannot run in a cycle
             continue
         if inspect.isfunction(value):

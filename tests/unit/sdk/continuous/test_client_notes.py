@@ -136,6 +136,23 @@ def test_other_argument_is_named_even_if_no_random_input_shows_it():
         load_weights(build(2000, 0.1), *files)
 
 
+@pytest.mark.parametrize("name", ["top", "cap", "bounds"])
+def test_other_argument_is_named_in_a_dict_a_closure_or_a_tuple(name):
+    class Limited(nn.Linear):
+        def __init__(self, top=1000, cap=1000, bounds=1000):
+            super().__init__(4, 4)
+            self.options, self.limit, self.bounds = {"top": top}, lambda y: y.clamp(min=-cap), (-bounds, bounds)
+
+        def forward(self, x):
+            return self.limit(super().forward(x)).clamp(max=self.options["top"]).clamp(*self.bounds)
+
+    files = convert(Limited())
+
+    load_weights(Limited(), *files)
+    with pytest.warns(UserWarning, match=f"{name}=.*2000"):
+        load_weights(Limited(**{name: 2000}), *files)
+
+
 def test_attention_kernels_that_differ_only_on_an_empty_mask_get_no_warning():
     class Attending(nn.Linear):
         def forward(self, x, mask):

@@ -26,6 +26,7 @@ from zarathustra.converters.modules.state import (
     get_float_type,
     list_tensors,
     require_initialized,
+    require_unscripted,
     sort_state,
 )
 from zarathustra.converters.modules.storage import Document, TracedModule, encode_module, require_size
@@ -106,8 +107,7 @@ def _prepare(module: nn.Module) -> nn.Module:
     """Return the copy to convert. Raises Invalid for the mistakes that show without running it."""
     if not isinstance(module, nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"expected an instance of torch.nn.Module, not a {type(module).__name__}")
-    if any(isinstance(part, torch.jit.ScriptModule) for part in module.modules()):
-        raise Invalid(Reason.BAD_ARGUMENT, "the module is compiled with TorchScript: pass the original one")
+    require_unscripted(module)
     if isinstance(module, nn.DataParallel | nn.parallel.DistributedDataParallel):
         return _prepare(module.module)
     require_initialized(module)

@@ -148,6 +148,11 @@ def perturb(module: nn.Module, names: Sequence[str], size: float) -> nn.Module:
     return copy
 
 
+def require_unscripted(module: nn.Module) -> None:
+    if any(isinstance(part, torch.jit.ScriptModule) for part in module.modules()):
+        raise Invalid(Reason.BAD_ARGUMENT, "the module is compiled with TorchScript: pass the original one")
+
+
 def require_initialized(module: nn.Module) -> None:
     if any(map(nn.parameter.is_lazy, module.parameters())):
         raise Invalid(Reason.BAD_SHAPE, "the module has lazy layers: call it on a batch first")

@@ -8,7 +8,7 @@ import torch
 from torch import nn
 
 from zarathustra.converters.modules import ConvertedModule
-from zarathustra.converters.modules.state import require_initialized
+from zarathustra.converters.modules.state import require_initialized, require_unscripted
 from zarathustra.converters.modules.storage import require_size
 from zarathustra.converters.modules.trainability import find_untrainable_weights, find_unused_weights, format_names
 from zarathustra.core.errors import Invalid
@@ -24,6 +24,7 @@ def convert_as_called(
     module: nn.Module, example: object, file: OwnFile, options: ContinuousOptions
 ) -> tuple[Signature, ConvertedModule]:
     """Find out how the evaluator calls the module, and convert it for those calls. Raises Invalid."""
+    require_unscripted(module)
     require_initialized(module)
     require_size(module)
     signature = find_signature(*observe_calls(file, TorchModel(apply_call(module, options.call), example)))

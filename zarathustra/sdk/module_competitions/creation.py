@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from torch import nn
 
-from zarathustra.converters.modules.state import require_initialized
+from zarathustra.converters.modules.state import require_initialized, require_unscripted
 from zarathustra.converters.modules.storage import require_size
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
@@ -62,6 +62,7 @@ async def create_module_competition(
     require_empty(folder)
     if not isinstance(own.module, nn.Module):
         raise Invalid(Reason.BAD_ARGUMENT, f"pass an instance of torch.nn.Module, not {type(own.module).__name__}")
+    require_unscripted(own.module)
     require_initialized(own.module)
     require_size(own.module)
     options = await adapt_options(settle_options(options, own), network, connect)

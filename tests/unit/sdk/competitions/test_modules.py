@@ -14,7 +14,7 @@ from torch.utils.data import ConcatDataset, Subset, TensorDataset
 
 from tests.kit import module_competitions
 from tests.kit.module_competitions import Classifier, build_rows, create, cross_entropy
-from zarathustra import check_project
+from zarathustra import check_project, create_continuous
 from zarathustra.cli.main import cli
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
@@ -93,6 +93,15 @@ def test_rows_that_number_the_classes_differently_are_refused(tmp_path, build):
         with pytest.raises(Invalid, match=f"'c' is number 2, but 1 in the {part} rows"):
             create(tmp_path / "p", **parts | {part: build(build_rows(1000, 2), "acb")})
     assert create(tmp_path / "p", **parts).artefacts.spec.metadata.dataset.classes == ("a", "b", "c")
+
+
+def test_scripted_module_is_refused_by_both_kinds_of_project(tmp_path):
+    module, evaluator = torch.jit.script(nn.Linear(6, 3)), tmp_path / "evaluator.py"
+    evaluator.write_text("def evaluate(model, rng):\n    return model(rng.normal(size=(64, 6))) ** 2\n")
+    with pytest.raises(Invalid, match="compiled with TorchScript"):
+        create(tmp_path / "p", module=module)
+    with pytest.raises(Invalid, match="compiled with TorchScript"):
+        create_continuous(tmp_path / "p", module, torch.zeros(1, 6), evaluator, goal=1e-5, best=0)
 
 
 def test_ignored_index_hides_no_duplicate_and_keeps_its_small_type(tmp_path):

@@ -6,6 +6,7 @@ record a release, run this in its checkout:
 python -m tools.promises tests/golden/promises/X.Y.Z.json
 """
 
+import asyncio
 import enum
 import importlib
 import inspect
@@ -17,9 +18,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
 import click
+from aiohttp.test_utils import make_mocked_request
 
 import zarathustra
 
@@ -27,6 +29,7 @@ ADDRESS: Final = re.compile(r" at 0x[0-9a-f]+")
 MODULE_LEVEL_NAME: Final = re.compile(r"zarathustra(\.[a-z][a-z0-9_]*)+\.\w+")
 NEEDS: Final = " needs "
 IS: Final = " is "
+OPENAPI_PATH: Final = "/v1/openapi.json"
 
 
 @dataclass(frozen=True)
@@ -188,9 +191,29 @@ def _read_relayer_and_gateway_routes() -> Iterator[str]:
 
 
 def _read_portal_routes() -> Iterator[str]:
-    from services.portal.api.endpoints import ENDPOINTS, build_document
+    """Describe the routes of a portal that its own wiring has assembled, and the API in its OpenAPI document."""
+    from services.portal.client_wheel import WHEEL_PATH
+    from services.portal.settings import Settings
+    from services.portal.wiring import build_portal
+    from zarathustra.runtime.lifecycle import Runtime
 
-    document = build_document(ENDPOINTS)
+    settings = Settings(kafka_bootstrap_servers="", deployment_file=Path(), ipfs_api_url="")
+    stub = MagicMock()  # takes the place of every client, because listing routes calls none
+    deployment = MagicMock(chain_id=1, attestation_center=bytes(20))
+    portal = build_portal(settings, Runtime("portal"), deployment, stub, stub, stub, rpc=stub, record=stub)
+    routes = [route for route in portal.routes if route.path != WHEEL_PATH]  # whose name changes with each version
+    yield from (f"portal {route.method} {route.path}" for route in routes)
+
+    (on_document,) = (route.handler for route in routes if route.path == OPENAPI_PATH)
+    yield from _describe_document(asyncio.run(_fetch_json(on_document)))
+
+
+async def _fetch_json(handler: Any) -> Any:
+    response = await handler(make_mocked_request("GET", OPENAPI_PATH))
+    return json.loads(response.body)
+
+
+def _describe_document(document: Mapping[str, Any]) -> Iterator[str]:
     for path, methods in document["paths"].items():
         for method, operation in methods.items():
             route = f"{method} {path}"

@@ -35,6 +35,11 @@ def test_new_snapshot_has_the_routes_of_the_relayer_and_the_gateway() -> None:
     assert {"relayer POST /v1/projects/{project}/claims", "gateway GET /ipfs/{cid}"} <= offers
 
 
+def test_new_snapshot_has_the_routes_that_the_portals_wiring_adds() -> None:
+    offers = read_promises().offers
+    assert {"get /v1/status", "get /v1/restaking", "portal GET /v1/events", "portal GET /network.json"} <= offers
+
+
 def test_only_incompatible_changes_count_as_breaking() -> None:
     then = Promises(frozenset({"f", "f(a)", "f(a) is number 0", "f(d)", "f(d) is None"}), frozenset())
     now = Promises(frozenset({"f", "f(b)", "f(d)", "g"}), frozenset({"f needs b", "f needs d", "g needs c"}))

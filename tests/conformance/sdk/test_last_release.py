@@ -34,19 +34,7 @@ SUITES = {
     "sdk": ["tests/unit/sdk"],
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS = {
-    "tests/conformance/services/portal/test_accounts.py"
-    "::test_account_actions_list_amounts_and_deadlines_for_each_project_state": (
-        "It asserts that a project without funds has only TOP_UP. That is still first, and CLOSE follows as in 0.7.0."
-    ),
-    "tests/conformance/services/portal/test_goal.py"
-    "::test_phone_and_desktop_show_the_progress_and_who_set_each_record": (
-        "It matches the visible text of a row of records, which now also has a link to the record's weights."
-    ),
-    "tests/unit/sdk/competitions/test_flooding.py::test_estimate_is_a_few_times_the_gain_of_a_small_flood[mean]": (
-        "It loops over the internal table of metrics, whose new entry is only for an owner's loss."
-    ),
-}
+EXCEPTIONS: dict[str, str] = {}
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
 
 

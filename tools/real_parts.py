@@ -29,6 +29,7 @@ CONDA: Final = ("etcd", "kubernetes-server", "kubo", "prometheus")
 CONTROLLERS: Final = ("argocd-cli=3.4.3", "kubernetes-helm=3.19", "valkey-server", "traefik=3.7")  # Argo CD's Helm
 GETH_VARIABLE: Final = "DEVNET_GETH"
 GETH: Final = "github.com/ethereum/go-ethereum/cmd/geth"
+NO_DEBUG_INFORMATION: Final = ("-gcflags=all=-dwarf=false", "-ldflags=-s -w")  # the same code, built in less time
 
 
 class NoPartError(Exception):
@@ -74,7 +75,8 @@ def find_built_geth(environment: Mapping[str, str] = os.environ, folder: Path = 
 def install_geth(folder: Path) -> Path:
     """Build the geth version that the devnet pins, replacing any other."""
     if not _is_pinned_geth(program := folder / "geth"):
-        run("go", "install", f"{GETH}@v{read_geth_version()}", environment={"GOBIN": str(folder)})
+        variables = {"GOBIN": str(folder), "GOGC": "400"}  # the compiler otherwise spends much of its time on garbage
+        run("go", "install", *NO_DEBUG_INFORMATION, f"{GETH}@v{read_geth_version()}", environment=variables)
     return program
 
 

@@ -49,7 +49,7 @@ def test_outdated_or_broken_geth_is_used_only_after_a_rebuild(
     assert main(["DEVNET_GETH"], tmp_path) == 1  # there is no Go
     assert find_built_geth({}, tmp_path) == {}
 
-    write_program(tmp_path / "go", 'printf "#!/bin/sh\necho Version: ${2#*@v}-stable" > "$GOBIN/geth"')
+    write_program(tmp_path / "go", 'all="$*"; printf "#!/bin/sh\necho Version: ${all#*@v}-stable" > "$GOBIN/geth"')
     assert main(["DEVNET_GETH"], tmp_path) == 0
     assert find_built_geth({}, tmp_path) == {"DEVNET_GETH": str(tmp_path / "geth")}
     assert find_built_geth({"DEVNET_GETH": "mine"}, tmp_path) == {}

@@ -7,9 +7,11 @@ from pathlib import Path
 from tools.schedule import Check, Result
 from zarathustra.system.atomic_files import replace_file
 
+Figures = tuple[float, int, float, int]  # the fields of a `Result` from `seconds` to `tests`
+
 
 class Progress:
-    """The time and the number of skipped tests of each check that passed in its latest run."""
+    """The times and the test counts of each check that passed in its latest run."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
@@ -26,10 +28,11 @@ class Progress:
 
     def record(self, result: Result) -> None:
         if result.is_passed:
-            self._write(self._read() | {result.check.name: (result.seconds, result.skipped)})
+            figures = (result.seconds, result.skipped, result.cpu_seconds, result.tests)
+            self._write(self._read() | {result.check.name: figures})
 
-    def _read(self) -> dict[str, tuple[float, int]]:
+    def _read(self) -> dict[str, Figures]:
         return json.loads(self._file.read_text(encoding="utf-8")) if self._file.exists() else {}
 
-    def _write(self, passed: dict[str, tuple[float, int]]) -> None:
+    def _write(self, passed: dict[str, Figures]) -> None:
         replace_file(self._file, json.dumps(passed, indent=1).encode(), mode=0o644)

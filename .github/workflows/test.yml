@@ -1,6 +1,6 @@
 name: test
 
-# The gate, and `make test` on the newest supported Python. Both install what they need.
+# The gate, and its linters, unit and golden tests on the newest supported Python. Both install what they need.
 # The release maintainer pins each action to a full commit hash before the repository becomes public.
 on:
   push:
@@ -48,3 +48,4 @@ jobs:
         with:
           python-version: "3.14"
       - run: make test
+      - run: make test-rest ARGS="--only lint --only unit-torch --only golden-torch"

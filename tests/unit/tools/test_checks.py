@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.checks import build_checks, build_nightly_checks, run, select_checks
+from tools.checks import build_checks, build_nightly_checks, narrow_to_changes, run, select_checks
 from tools.containers.suites import SUITES
 from tools.paths import ROOT
 from tools.progress import Progress
@@ -27,9 +27,10 @@ VARIABLE = re.compile(r"""(?:environ(?:\.get\(|\[)|getenv\()f?["'](\w+)|["'](\w+
 def selects(check: Check, file: Path, markers: str) -> bool:
     if "tools.containers" in check.command:
         return markers == NIGHTLY and SUITES[check.name] == ROOT / file
-    ignored = [word.removeprefix("--ignore=") for word in check.command if word.startswith("--ignore=")]
-    is_named = any(map(file.is_relative_to, check.command))
-    return markers in check.command and is_named and not any(map(file.is_relative_to, ignored))
+    paths = [str(path) for path in (file, *file.parents)]
+    is_named = any(path in check.command for path in paths)
+    is_ignored = any(f"--ignore={path}" in check.command for path in paths)
+    return markers in check.command and is_named and not is_ignored
 
 
 @pytest.mark.parametrize(
@@ -41,15 +42,38 @@ def test_every_test_file_is_in_exactly_one_check(checks: list[Check], markers: s
 
 
 def test_targets_of_the_ci_script_run_each_check_of_the_gate_once() -> None:
-    (make,) = re.findall(r"^exec (make .*)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+    targets = re.findall(r"^ *make (test\S*)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
     plain = {"PATH": os.environ["PATH"]}  # without the ARGS of the make that runs this test
-    recipes = subprocess.check_output([*make.split(), "--dry-run"], cwd=ROOT, env=plain, text=True)  # noqa: S603
-    assert [options.split() for options in re.findall(r"-m tools\.checks(.*)", recipes)] == [[], ["--rest"]]
+    recipes = subprocess.check_output(["make", *targets, "--dry-run"], cwd=ROOT, env=plain, text=True)  # noqa: S603, S607
+    runs = re.findall(r"-m tools\.checks(.*)", recipes)
+    assert [options.split() for options in runs] == [["--install"], ["--rest"]]
 
     first, rest = ([check.name for check in select_checks(rest=rest)] for rest in (False, True))
     assert sorted(first + rest) == sorted(check.name for check in build_checks())
-    assert {"lint", "types", "unit-other", "golden", "e2e-payout"} <= set(first)
-    assert {"contract tests", "chain-other", "e2e-other"} <= set(rest)
+    assert {"lint", "unit-other", "golden", "e2e-payout"} <= set(first)
+    assert {"contract tests", "chain-other", "e2e-other", "types", "unit-torch", "golden-torch"} <= set(rest)
+
+
+def test_torch_is_hidden_from_the_tests_of_make_test_and_from_no_other_check() -> None:
+    hiding = [check for check in build_checks() if "torch" in check.environment.get("HIDDEN_PACKAGES", "").split()]
+    assert hiding == [check for check in select_checks() if "pytest" in check.command]
+
+
+@pytest.mark.parametrize(
+    ("changed", "expected"),
+    [
+        ("LICENSE", set()),
+        ("tests/unit/tools/test_checks.py", {"unit-other"}),
+        ("tests/unit/scoring/test_model.py", {"unit-torch"}),
+        ("contracts/src/Holdout.sol", {"slither", "Solidity lint", "contract tests"}),
+    ],
+)
+def test_change_is_checked_by_the_linters_types_and_its_own_tests(changed: str, expected: set[str]) -> None:
+    always = {check.name for check in select_checks() if check.tier == "lint"} | {"types"}
+    checks = narrow_to_changes(build_checks(), [Path(changed)])
+
+    assert {check.name for check in checks} == always | expected
+    assert all(check.command[-2:] == (GATE, changed) for check in checks if "pytest" in check.command)
 
 
 @pytest.mark.parametrize("rest", [False, True])

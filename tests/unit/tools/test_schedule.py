@@ -4,14 +4,15 @@ import asyncio
 import os
 import sys
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import psutil
 import pytest
 
 from tests.kit.waiting import until
-from tools.checks import format_failures, report
 from tools.schedule import Check, Result, run_checks
+from tools.summary import describe_machine, format_failures, format_table, report
 
 # Records its start, waits until `companions` other checks have started, records its end.
 PROGRAM = """
@@ -97,6 +98,33 @@ async def test_skipped_tests_are_counted_in_the_report(
     assert results[0].skipped == skipped
     assert report(results) == 0
     assert (f"{skipped} of chain tests" in capsys.readouterr().out) is (skipped > 0)
+
+
+async def test_passed_tests_of_pytest_and_forge_are_added_up(capsys: pytest.CaptureFixture[str]) -> None:
+    outputs = (
+        "1 failed, 1200 passed, 3 deselected in 2.07s",
+        "Suite result: ok. 5 passed; 0 failed\n40 tests passed, 0 failed, 4 skipped (44 total tests)",
+        "All checks passed!",
+    )
+    report(await run(*(Check("part", "unit", ("echo", output)) for output in outputs)))
+    assert "\ntests passed: 1,240\n" in capsys.readouterr().out
+
+
+async def test_cpu_seconds_include_a_checks_children_but_no_other_check(capsys: pytest.CaptureFixture[str]) -> None:
+    spin = "import time\nwhile time.process_time() < 0.5: pass"
+    busy = Check("busy", "unit", ("sh", "-c", f'"{sys.executable}" -c "{spin}"; true'))
+    results = await run(busy, Check("idle", "unit", ("true",)), cores=1)
+
+    assert results[0].cpu_seconds > 0.49 > results[1].cpu_seconds
+    assert f"{results[0].cpu_seconds:.1f} s  busy" in format_table(results)
+    report(results)
+    assert f" CPU seconds on {describe_machine()}\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("status", "is_passed"), [(5, True), (1, False)])
+async def test_check_can_accept_another_exit_status(status: int, is_passed: bool, tmp_path: Path) -> None:
+    (result,) = await run(replace(fail_with(status, tmp_path), passing_statuses=(0, 5)))
+    assert result.is_passed is is_passed
 
 
 @pytest.mark.parametrize(

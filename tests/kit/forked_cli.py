@@ -13,11 +13,10 @@ from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from pathlib import Path
 
-from zarathustra.cli.main import PLACES, main
+from zarathustra.cli.main import main
 
 FORKS = multiprocessing.get_context("forkserver")
-COMMAND_MODULES = [f"zarathustra.cli.{module}" for module, _ in PLACES.values()]
-FORKS.set_forkserver_preload([__name__, *COMMAND_MODULES, "tests.kit.preloaded"])
+FORKS.set_forkserver_preload([__name__, "tests.kit.preloaded"])
 
 
 class Command:

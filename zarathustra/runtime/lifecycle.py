@@ -28,6 +28,7 @@ from zarathustra.runtime.http import MAX_BODY_BYTES, build_app, respond_with_out
 from zarathustra.runtime.settings import list_unknown, load_settings, public_fields
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.watchdog import Watchdog
+from zarathustra.system.garbage_collection import collect_as_usual
 from zarathustra.telemetry.log import Logger, configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer, open_tracer
@@ -40,6 +41,7 @@ EXIT_BAD_SETTING = 2  # a restart does not help: a person must change something
 SETTING_REASONS = frozenset({Reason.BAD_SETTING, Reason.WRONG_DEPLOYMENT, Reason.UNFIT_CHAIN})
 TURN_SECONDS = 180.0  # heartbeat timeout of a loop; a rebalance or an RPC failover can take a minute
 START_AGAIN_SECONDS = 3.0  # retry in-process, to avoid a storm of restarts when Kafka comes back
+IMPORT_SECONDS = 20.0  # a service imports web3.py and other libraries while it starts
 DRAIN_SECONDS = 8.0  # below the 30 s of Kubernetes and the 10 s of the devnet, after which they kill
 STARTING = "the service is still starting. Try again in a few minutes"
 START_OBSTACLES = {
@@ -155,6 +157,7 @@ def _run_with_watchdog(
         await start(settings, runtime)
 
     with watchdog.guarding(), asyncio.Runner() as runner:
+        runner.get_loop().call_later(IMPORT_SECONDS, collect_as_usual)
         try:
             runner.run(run_until_stopped(service, settings, start_watched))
         finally:

@@ -87,6 +87,9 @@ def test_help_of_commands_that_serve_predictions_names_no_model(group: str, name
         (["reason", "oversize"], HEAVY),
         (["project", "init", "--help"], HEAVY),
         (["project", "show", "1", "--help"], HEAVY - {"aiohttp", "structlog"}),
+        (["submission", "quote", "1", "--help"], {"zarathustra.cli.contributor.submit", "zarathustra.sdk.audits"}),
+        (["operator", "status", "FOLDER", "--help"], {"zarathustra.cli.operator.init", "aiokafka", "numpy"}),
+        (["admin", "roles", "--json", "--help"], {"zarathustra.cli.administrator.deploy", "aiokafka", "numpy"}),
     ],
 )
 def test_command_imports_only_the_modules_it_uses(arguments: list[str], unneeded: set[str]) -> None:

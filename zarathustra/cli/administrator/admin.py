@@ -2,30 +2,40 @@
 
 import click
 
-from zarathustra.cli.administrator.adapter import deploy_adapter, set_metadata
-from zarathustra.cli.administrator.calls import (
-    admit,
-    close_registration,
-    eject,
-    expel,
-    open_registration,
-    pause,
-    resolve,
-    set_stake_source,
-    unpause,
-)
-from zarathustra.cli.administrator.deploy import deploy
-from zarathustra.cli.administrator.deposits import resume_deposits, stop_deposits
-from zarathustra.cli.administrator.gateways import deploy_gateways
-from zarathustra.cli.administrator.markets import admit as admit_market
-from zarathustra.cli.administrator.markets import deploy as deploy_market
-from zarathustra.cli.administrator.operations import cancel, execute, operations
-from zarathustra.cli.administrator.params import params
-from zarathustra.cli.administrator.roles import check, roles
 from zarathustra.cli.help_layout import SectionedGroup
+from zarathustra.cli.lazy import LazyCommands
 
 
-@click.group(cls=SectionedGroup)
+@click.group(
+    cls=SectionedGroup,
+    commands=LazyCommands(
+        {
+            "deploy": "zarathustra.cli.administrator.deploy:deploy",
+            "check": "zarathustra.cli.administrator.roles:check",
+            "roles": "zarathustra.cli.administrator.roles:roles",
+            "params": "zarathustra.cli.administrator.params:params",
+            "admit": "zarathustra.cli.administrator.calls:admit",
+            "expel": "zarathustra.cli.administrator.calls:expel",
+            "eject": "zarathustra.cli.administrator.calls:eject",
+            "open-registration": "zarathustra.cli.administrator.calls:open_registration",
+            "close-registration": "zarathustra.cli.administrator.calls:close_registration",
+            "deploy-adapter": "zarathustra.cli.administrator.adapter:deploy_adapter",
+            "set-avs-metadata": "zarathustra.cli.administrator.adapter:set_metadata",
+            "set-stake-source": "zarathustra.cli.administrator.calls:set_stake_source",
+            "deploy-gateways": "zarathustra.cli.administrator.gateways:deploy_gateways",
+            "deploy-market": "zarathustra.cli.administrator.markets:deploy",
+            "admit-market": "zarathustra.cli.administrator.markets:admit",
+            "stop-deposits": "zarathustra.cli.administrator.deposits:stop_deposits",
+            "resume-deposits": "zarathustra.cli.administrator.deposits:resume_deposits",
+            "pause": "zarathustra.cli.administrator.calls:pause",
+            "unpause": "zarathustra.cli.administrator.calls:unpause",
+            "resolve": "zarathustra.cli.administrator.calls:resolve",
+            "operations": "zarathustra.cli.administrator.operations:operations",
+            "execute": "zarathustra.cli.administrator.operations:execute",
+            "cancel": "zarathustra.cli.administrator.operations:cancel",
+        }
+    ),
+)
 def admin() -> None:
     """Deploy and administer the contracts: admission of operators, parameters, pausing and disputes.
 
@@ -34,31 +44,3 @@ def admin() -> None:
     roles` shows who holds each role. Every command except `deploy` first verifies the contracts against the network
     file.
     """
-
-
-for command in (
-    deploy,
-    check,
-    roles,
-    params,
-    admit,
-    expel,
-    eject,
-    open_registration,
-    close_registration,
-    deploy_adapter,
-    set_metadata,
-    set_stake_source,
-    deploy_gateways,
-    deploy_market,
-    admit_market,
-    stop_deposits,
-    resume_deposits,
-    pause,
-    unpause,
-    resolve,
-    operations,
-    execute,
-    cancel,
-):
-    admin.add_command(command)

@@ -3,54 +3,38 @@
 import click
 
 from zarathustra.cli.help_layout import SectionedGroup
-from zarathustra.cli.operator.backing import back, read, share, slash
-from zarathustra.cli.operator.doctor import doctor
-from zarathustra.cli.operator.gateway import set_gateway
-from zarathustra.cli.operator.init import init
-from zarathustra.cli.operator.keys import export_env, fund, keygen, rotate
-from zarathustra.cli.operator.stake import (
-    claim,
-    deregister,
-    register,
-    release_slot,
-    seal,
-    status,
-    top_up,
-    unjail,
-    withdraw_stake,
+from zarathustra.cli.lazy import LazyCommands
+
+
+@click.group(
+    cls=SectionedGroup,
+    commands=LazyCommands(
+        {
+            "check-server": "zarathustra.cli.server_check:check_server",
+            "init": "zarathustra.cli.operator.init:init",
+            "keygen": "zarathustra.cli.operator.keys:keygen",
+            "fund": "zarathustra.cli.operator.keys:fund",
+            "register": "zarathustra.cli.operator.stake:register",
+            "set-gateway": "zarathustra.cli.operator.gateway:set_gateway",
+            "seal": "zarathustra.cli.operator.stake:seal",
+            "status": "zarathustra.cli.operator.stake:status",
+            "doctor": "zarathustra.cli.operator.doctor:doctor",
+            "top-up": "zarathustra.cli.operator.stake:top_up",
+            "claim": "zarathustra.cli.operator.stake:claim",
+            "share-fees": "zarathustra.cli.operator.backing:share",
+            "unjail": "zarathustra.cli.operator.stake:unjail",
+            "rotate": "zarathustra.cli.operator.keys:rotate",
+            "deregister": "zarathustra.cli.operator.stake:deregister",
+            "withdraw-stake": "zarathustra.cli.operator.stake:withdraw_stake",
+            "release-slot": "zarathustra.cli.operator.stake:release_slot",
+            "back": "zarathustra.cli.operator.backing:back",
+            "read-backing": "zarathustra.cli.operator.backing:read",
+            "slash-backing": "zarathustra.cli.operator.backing:slash",
+            "export-env": "zarathustra.cli.operator.keys:export_env",
+            "export-votes": "zarathustra.cli.operator.votes:export_votes",
+            "import-votes": "zarathustra.cli.operator.votes:import_votes",
+        }
+    ),
 )
-from zarathustra.cli.operator.votes import export_votes, import_votes
-from zarathustra.cli.server_check import check_server
-
-
-@click.group(cls=SectionedGroup)
 def operator() -> None:
     """Set up and manage an operator: keys, stake, status and health checks."""
-
-
-for command in (
-    check_server,
-    init,
-    keygen,
-    fund,
-    register,
-    set_gateway,
-    seal,
-    status,
-    doctor,
-    top_up,
-    claim,
-    share,
-    unjail,
-    rotate,
-    deregister,
-    withdraw_stake,
-    release_slot,
-    back,
-    read,
-    slash,
-    export_env,
-    export_votes,
-    import_votes,
-):
-    operator.add_command(command)

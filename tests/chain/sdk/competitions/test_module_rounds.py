@@ -25,10 +25,16 @@ class Saturating(Classifier):
         return super().forward(x).tanh()
 
 
+async def publish(contest, folder):
+    project = await fit_to_network(contest.reader, load_project(folder))
+    return await replace(contest, artefacts=project.artefacts, test_set=project.test_set).publish(
+        project.terms
+    ), project
+
+
 async def win(contest, folder, module):
     """Publish a folder, and take one entry up to its verdict. Return the contest and its dispute period."""
-    project = await fit_to_network(contest.reader, load_project(folder))
-    contest = await replace(contest, artefacts=project.artefacts, test_set=project.test_set).publish(project.terms)
+    contest, project = await publish(contest, folder)
     await contest.register(0, encode_weights(module.state_dict(), project.spec.architecture))
     await contest.release()
     await contest.resume(0)
@@ -42,11 +48,11 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
     async with prepare_contest(market, tmp_path) as prepared:
         module, reader = Classifier(0.5), prepared.reader
 
-        async def create(number, metric=None, **own):
+        async def create(number, metric=None, folder=None, **own):
             test = concatenate_rows([build_rows(800, seed) for seed in range(1, number + 1)])
             settings = ModuleOptions(module=module, test=test, **own)
             options = Options(deadline=4_000_000_000, metric=metric, has_module=True)
-            arguments = tmp_path / str(number), build_rows(100, 0), settings, options
+            arguments = tmp_path / (folder or str(number)), build_rows(100, 0), settings, options
             return await create_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
         await create(1, "log-loss", classes=["a", "b", "c"])
@@ -69,3 +75,13 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
         with pytest.warns(UserWarning, match="returns other outputs"):
             draft = await create(4, after=contest.project_id)
         assert "you would pay for that progress again" in draft.warnings[0]
+
+        # Nobody enters the third round, so its baseline stays, and only its leaderboard's rows have become public.
+        module = Classifier(0.5)
+        unentered, _ = await publish(prepared, tmp_path / "3")
+        await unentered.warp((await unentered.fetch()).deadline)
+        draft = await create(3, folder="again", after=unentered.project_id)
+        assert torch.equal(module.weight, Classifier(2).weight)
+        assert "baseline stays" in draft.notes["follows"]
+        assert f"200 repeat rows of competition {unentered.project_id}" in draft.warnings[0]
+        assert draft.warnings[0].count("800 repeat rows of competition") == 2

@@ -52,6 +52,8 @@ async def test_next_round_of_a_won_competition_starts_from_the_winning_model(
 
         last = await fetch_finished_round(contest.reader, contest.project_id)
         new, folder = write_credit_table(tmp_path / "new.csv", rows=600, seed=1), tmp_path / "second"
+        with pytest.raises(Invalid, match="without a released test set"):
+            init_next_round(folder, replace(last, test_set=b""), new, Options(deadline=1))
         second = await asyncio.to_thread(init_next_round, folder, last, new, Options(deadline=1, holdout=1))
         artefacts, test_set = load_artefacts(folder), locate_test_set(folder).read_bytes()
         assert (artefacts.parameters, artefacts.preprocessing) == (model, first.artefacts.preprocessing)

@@ -20,7 +20,8 @@ from zarathustra.sdk.projects.scoring import fetch_test_set
 class FinishedRound:
     """The files and test set of a finished competition, from which a follow-up competition is built.
 
-    `artefacts.parameters` holds the winning model, or the baseline model if nobody won.
+    `artefacts.parameters` holds the winning model, or the baseline model if nobody won. `test_set` is empty if it was
+    never released, as when nobody entered.
     """
 
     artefacts: Artefacts
@@ -33,13 +34,15 @@ class FinishedRound:
 
 
 async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> FinishedRound:
-    """Download a competition. Raises Invalid(WRONG_PHASE) unless it is over and its test set is released."""
+    """Download a competition. Raises Invalid(WRONG_PHASE) unless it is over."""
     competition = await reader.holdout.fetch_competition(project_id)
     if competition.phase is Phase.NONE:
         raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a competition on a hidden test set")
     if not competition.phase.is_over:
         raise Invalid(Reason.WRONG_PHASE, f"competition {project_id} is not over yet, so its winner is not known")
-    test_set = await fetch_test_set(reader, project_id)
     artefacts = await fetch_artefacts(reader, project_id)
+    if not competition.is_released:
+        return FinishedRound(artefacts, b"", has_winner=False)
+    test_set = await fetch_test_set(reader, project_id)
     artefacts = replace(artefacts, data=await append_leaderboard_rows(reader, project_id, artefacts.data))
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)

@@ -89,6 +89,9 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
         raise Invalid(Reason.BAD_SETTING, "the last round was on a module: pass --module again, and new rows as --test")
     if not last.artefacts.preprocessing:
         raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
+    if not last.test_set:
+        why = "the last round ended without a released test set, so it has no winner and no rows to pass on"
+        raise Invalid(Reason.WRONG_PHASE, f"{why}: create a new competition from your data, without --after")
     architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture, options.engines), options.formats)
     last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
     fitted = parse_preprocessing(last.artefacts.preprocessing)

@@ -1,13 +1,16 @@
 """Reading numeric data sets: every form gives the same arrays, and a refusal names its remedy."""
 
 import numpy as np
+import pandas as pd
+import polars as pl
 import pytest
 import torch
+from PIL import Image
 from safetensors.numpy import save_file
 from torch.utils.data import DataLoader, TensorDataset
 
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.arrays import hash_rows, read_array_set
+from zarathustra.datasets.arrays import find_random_columns, hash_rows, read_array_set
 
 X, TARGET = np.arange(600).reshape(300, 2) / 4, np.arange(300)
 
@@ -20,13 +23,35 @@ def test_all_forms_give_the_same_arrays(tmp_path):
     for data in (
         columns,
         (X, TARGET),
+        (pd.DataFrame(X, columns=["a", "b"]), pd.Series(TARGET)),
         records,
+        pd.DataFrame(records, index=TARGET[::-1]),
+        pl.DataFrame(records),
         TensorDataset(torch.tensor(X), torch.tensor(TARGET)),
         *tmp_path.glob("rows.*"),
     ):
         found = read_array_set(data, "test").arrays
         np.testing.assert_equal(found, columns)
         assert (found["x"].dtype, found["target"].dtype) == (np.float32, np.uint16)
+
+
+@pytest.mark.parametrize("library", [pd, pl])
+def test_frame_keeps_nested_lists_and_skips_text_with_empty_cells(library):
+    columns = {"grid": [[[1, 2]], [[3, 4]]], "note": [None, "b"], "words": [["a"], ["b", "c"]], "shop": ["p", "q"]}
+    found = read_array_set(library.DataFrame(columns), "test", group="shop")
+    np.testing.assert_equal(found.arrays, {"grid": np.array(columns["grid"])})
+    assert (found.texts, found.groups.tolist()) == (["note", "words"], ["p", "q"])
+
+
+def test_only_columns_that_change_between_reads_count_as_random():
+    random = np.random.default_rng(0)
+
+    class Flipping(list):
+        def __getitem__(self, row):
+            return X[row][:: -1 if random.random() < 0.1 else 1], TARGET[row]
+
+    assert find_random_columns(Flipping(TARGET), ["x", "target"]) == ["x"]
+    assert find_random_columns(list(zip(X, TARGET, strict=True)), ["x", "target"]) == []
 
 
 def test_values_survive_when_later_rows_need_a_wider_type():
@@ -41,6 +66,10 @@ def test_values_survive_when_later_rows_need_a_wider_type():
     [
         ({"x": [[1], [1, 2]]}, "pad or resize"),
         ({"x": [[1]] * 128 + [[1, 2]]}, "pad or resize"),
+        ({"words": [["a"], ["b", "c"]], "tags": [[0], [1, 2]]}, "'tags' has one value for each word of 'words'"),
+        ([(Image.new("L", (size, 2)), 0) for size in (2, 3)], "PIL images of different sizes"),
+        (pd.DataFrame([[1, 2]], columns=["x", "x"]), "several columns named 'x'"),
+        (pd.DataFrame({"x": pd.array([1, None], "Int64")}), "NaN|missing"),
         ({"x": [1, None]}, "missing"),
         ({"x": [1, np.nan]}, "NaN"),
         ({"x": [2**40]}, "1,000,000"),

@@ -76,11 +76,23 @@ async def test_format_unknown_to_all_operators_ends_the_project(net: Simnet) -> 
 
 
 async def test_later_json_format_gets_no_verdict(net: Simnet) -> None:
-    assert await settle_baseline(net, holdout_evaluator(format="evaluator/9")) == (Outcome.EXPIRED, set())
+    assert await settle_baseline(net, holdout_evaluator(format="evaluator/99")) == (Outcome.EXPIRED, set())
 
 
 async def test_own_loss_is_certified(net: Simnet) -> None:
     assert await settle_baseline(net, mean_evaluator()) == (Outcome.NOT_IMPROVED, {Code.VALID})
+
+
+@pytest.mark.parametrize(
+    ("is_enabled", "result"), [(True, (Outcome.NOT_IMPROVED, {Code.VALID})), (False, (Outcome.EXPIRED, set()))]
+)
+async def test_positions_are_certified_once_their_format_is_enabled(
+    net: Simnet, is_enabled: bool, result: object
+) -> None:
+    for operator in () if is_enabled else net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/8",)))
+    mask = holdout_evaluator("miou", format="evaluator/9", positions={"logits": 1, "axis": "last"})
+    assert await settle_baseline(net, mask) == result
 
 
 async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: Simnet) -> None:

@@ -32,7 +32,7 @@ from zarathustra.formats.ops.operations import (
     Operation,
     PerAxis,
 )
-from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8, EVALUATOR_9
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -262,11 +262,25 @@ def build_holdout_evaluator() -> Schema:
         "scale": {"type": "number", "description": "for `mean`: the score is −scale × (mean output − best)"},
     }
     target_scale = {"type": "number", "exclusiveMinimum": 0, "description": f"since `{EVALUATOR_8}`: the errors' unit"}
+    layout = {
+        "logits": _whole(1, goals.MAX_LOGITS),
+        "axis": {"enum": list(goals.CLASS_AXES)},
+        "tags": {"type": "array", "items": {"type": "string"}},
+    }
+    labelling: dict[str, Any] = {
+        "positions": {
+            **_object(layout),
+            "required": ["logits", "axis"],
+            "description": f"since `{EVALUATOR_9}`: the layout of the logits for a label at each token or pixel",
+        },
+        "ignore": {"type": "integer", "description": f"since `{EVALUATOR_9}`: the value of a missing label"},
+    }
+    since_8 = {"enum": [EVALUATOR_8, EVALUATOR_9]}
     schema = _document(
         holdout.FORMAT,
         "The evaluator of a competition, which scores models on a hidden test set.",
         {
-            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8]},
+            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8, EVALUATOR_9]},
             "data": _build_data() | {"description": "the public training file"},
             "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
             "inputs": {
@@ -286,20 +300,25 @@ def build_holdout_evaluator() -> Schema:
             },
             "target_scale": target_scale,
             **own_loss,
+            **labelling,
         },
         required=("format", "data", "holdout", "inputs", "metric"),
     )
     older = {"metric": {"enum": list(goals.HOLDOUT_METRICS)}, **dict.fromkeys(added, False)}
     small = {
-        "properties": {"format": {"enum": [EVALUATOR_6, EVALUATOR_8]}, "gain": {"const": holdout.PLAIN}},
+        "properties": {"format": {"enum": [EVALUATOR_6, EVALUATOR_8, EVALUATOR_9]}, "gain": {"const": holdout.PLAIN}},
         "required": ["gain"],
     }
     rules = [
         {"if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}},
-        {"if": {"required": ["target_scale"]}, "then": {"properties": {"format": {"const": EVALUATOR_8}}}},
+        {"if": {"required": ["target_scale"]}, "then": {"properties": {"format": since_8}}},
+        {
+            "if": {"properties": {"format": {"const": EVALUATOR_9}}},
+            "else": {"properties": dict.fromkeys(labelling, False)},
+        },
         {
             "if": {"properties": {"metric": {"const": goals.MEAN}}},
-            "then": {"required": list(own_loss), "properties": {"format": {"const": EVALUATOR_8}, "target": False}},
+            "then": {"required": list(own_loss), "properties": {"format": since_8, "target": False}},
             "else": {"required": ["target"], "properties": dict.fromkeys(own_loss, False)},
         },
         {"if": small, "else": {"properties": {"holdout": {"properties": {"rows": {"minimum": holdout.MIN_ROWS}}}}}},

@@ -28,5 +28,6 @@ def looks_shuffled(split: PublicSplit, file: bytes) -> bool:
 
 
 def _score(split: PublicSplit, outputs: Columns) -> float:
-    scores = split.scorer.score(split.scorer.measure(outputs, split.targets), split.targets, split.weights)
+    measured = split.scorer.measure_predictions(outputs, split.targets)
+    scores = split.scorer.score(measured, split.targets, split.weights)
     return -inf if scores is None else float(scores[0])

@@ -13,7 +13,7 @@ ROWS = 517  # blocks of 16 and of 17 rows
 TABLE_METRICS = [
     name
     for name, metric in METRICS.items()
-    if (metric.is_regression or metric.is_classification) and metric.top_k in (0, 3)
+    if (metric.is_regression or metric.is_classification) and metric.top_k in (0, 3) and not metric.needs_positions
 ]
 
 

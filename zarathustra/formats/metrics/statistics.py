@@ -101,8 +101,13 @@ def compute_micro_f1(rows: Predictions) -> float:
 def compute_binary_f1(rows: Predictions) -> float:
     """Return the F1 score of the positive class."""
     rows.require_two_classes()
+    return compute_tag_f1(rows)
+
+
+def compute_tag_f1(rows: Predictions) -> float:
+    """Return the same score even for one class. It is 0 if the positive class is neither present nor predicted."""
     actual, predicted, hits = (float(counts[rows.positive_class]) for counts in rows.count_classes())
-    return 2 * hits / (actual + predicted)
+    return 2 * hits / (actual + predicted) if hits else 0.0
 
 
 def compute_balanced_accuracy(rows: Predictions) -> float:

@@ -1,6 +1,6 @@
 """Reads the inputs and names the outputs of a competition on an owner's module, which has no preprocessing file."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
@@ -13,6 +13,7 @@ from zarathustra.datasets.arrays import read_array_set
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.metadata import DatasetInfo
+from zarathustra.formats.metrics.positions import Positions
 from zarathustra.formats.preprocessing import Array, Target
 from zarathustra.formats.spec import ProjectSpec
 
@@ -29,22 +30,35 @@ class ModuleTask:
     goal: Goal
     dataset: DatasetInfo
 
+    @property
+    def target_name(self) -> str:
+        return next(iter(self.dataset.targets), "target")
+
     def require_predictions(self) -> None:
         if self.goal.definition.is_own_loss:
             raise Invalid(Reason.BAD_SETTING, ENDS_IN_LOSS)
 
     def describe_outputs(self, width: int) -> tuple[Target, Sequence[str]]:
         """Return the target of an output with `width` columns, and the names of any further targets."""
-        name = next(iter(self.dataset.targets), "target")
+        name = self.target_name
         has_classes = not self.goal.definition.is_regression
         if has_classes and self.goal.target_count == 1:
             count = max(2, width)  # two classes may share one logit
-            classes = self.dataset.classes
-            are_usable = len(set(classes)) == len(classes) == count
-            return Target(name, classes if are_usable else tuple(map(str, range(count)))), ()
+            return Target(name, self._get_names(count) or tuple(map(str, range(count)))), ()
         stem = f"{name}_logit" if has_classes else name
         first, *others = [stem] if width == 1 else [f"{stem}_{column}" for column in range(width)]
         return Target(first), others
+
+    def decode_positions(self, layout: Positions, batches: Iterable[Array], output_shape: tuple[int, ...]) -> Array:
+        """Return each token's or pixel's class in the labels' shape: its name if it has one, or else its number."""
+        numbers = np.concatenate([layout.predict_classes(outputs) for outputs in batches])
+        numbers = numbers.reshape(len(numbers), *layout.find_label_shape(output_shape))
+        names = self._get_names(layout.classes) or layout.entity_tags
+        return np.array(names, object)[numbers] if names else numbers
+
+    def _get_names(self, count: int) -> tuple[str, ...]:
+        classes = self.dataset.classes
+        return classes if len(set(classes)) == len(classes) == count else ()
 
 
 def find_task(spec: ProjectSpec) -> ModuleTask | None:

@@ -31,7 +31,7 @@ def with_input(**generator: Any) -> bytes:
     [
         (b"def evaluate(model, rng): ...", Reason.BAD_JSON),
         (b" " * (MAX_EVALUATOR_BYTES + 1), Reason.OVERSIZE),
-        (evaluator(format="evaluator/9"), Reason.BAD_FORMAT),
+        (evaluator(format="evaluator/99"), Reason.BAD_FORMAT),
         (evaluator(more=1), Reason.BAD_JSON),
         (evaluator(inputs=[]), Reason.BAD_JSON),
         (evaluator(inputs={"x": 1}), Reason.BAD_JSON),

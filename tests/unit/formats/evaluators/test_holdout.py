@@ -67,7 +67,7 @@ def test_rmse_is_still_rejected_in_evaluator_format_1() -> None:
 
 def test_holdout_is_found_only_in_evaluator_format_2() -> None:
     assert find_holdout(holdout_evaluator()) == Holdout(HIDDEN_ROWS, "raw")
-    others = [evaluator(), PYTHON_EVALUATOR, holdout_evaluator(format="evaluator/9"), holdout_evaluator(holdout=5)]
+    others = [evaluator(), PYTHON_EVALUATOR, holdout_evaluator(format="evaluator/99"), holdout_evaluator(holdout=5)]
     assert [find_holdout(raw) for raw in others] == [None] * 4
 
 

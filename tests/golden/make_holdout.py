@@ -16,6 +16,7 @@ from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import architecture, encode_tensors, node
 from tests.kit.scoring.holdout import HIDDEN_ROWS, holdout_evaluator, holdout_job, mean_evaluator
+from tests.kit.scoring.positions import position_evaluator, tag_evaluator, tagger_job
 from zarathustra.core.promotion import compute_gain
 from zarathustra.core.types import Ppm
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
@@ -30,7 +31,18 @@ EVALUATOR_8_CASES = {
     "weighted mean of scores": mean_evaluator(name="Dice", best=0.1, scale=-0.3, weight="large"),
     "scaled rmse": holdout_evaluator(format="evaluator/8", target_scale=0.7),
 }
-CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES)
+POSITION_METRICS = ("accuracy", "cross_entropy", "f1", "miou", "entity_f1")
+EVALUATOR_9_CASES = {
+    **{f"{metric} of positions": position_evaluator(metric) for metric in POSITION_METRICS},
+    **{f"weighted {metric} of positions": position_evaluator(metric, weight="weight") for metric in POSITION_METRICS},
+    "miou with the classes first": position_evaluator(axis="first"),
+    "miou with one logit": position_evaluator(target="tags", positions={"logits": 1, "axis": "last"}),
+    **{
+        f"{metric} of tags with gaps": tag_evaluator(metric, weight="weight")
+        for metric in ("auroc", "binary_f1", "cross_entropy", "micro_f1", "subset_accuracy")
+    },
+}
+CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES, *EVALUATOR_9_CASES)
 
 
 def main() -> None:
@@ -48,6 +60,8 @@ def build_jobs(metric: str) -> list[ScoringJob]:
     """Return the scoring jobs for a baseline and a challenger."""
     if metric in EVALUATOR_8_CASES:
         return [replace(job, evaluator=EVALUATOR_8_CASES[metric]) for job in build_jobs("rmse")]
+    if metric in EVALUATOR_9_CASES:
+        return [tagger_job(EVALUATOR_9_CASES[metric], skill) for skill in (0.5, 2)]
     if metric == NEXT_TOKEN:
         return [build_bigram_job(strength) for strength in (0.25, 1.5)]
     line = encode_tensors(

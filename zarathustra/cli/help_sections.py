@@ -81,7 +81,9 @@ OPTIONS: Final[Mapping[str, Sections]] = {
         "A continuous project from your PyTorch model": (
             "--module --evaluator --weights --goal --higher-is-better --best --reward --duration"
         ),
-        "A competition for your PyTorch model": "--test --validation --loss --call --class-name --unproven",
+        "A competition for your PyTorch model": (
+            "--test --validation --loss --call --class-name --ignore-index --unproven"
+        ),
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",
         "Hidden test set": "--holdout --group --time",

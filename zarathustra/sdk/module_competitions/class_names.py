@@ -8,6 +8,37 @@ from torch.utils.data import ConcatDataset, Subset
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.metrics import Metric
+from zarathustra.formats.metrics.positions import is_entity_tag
+
+
+def infer_class_names(
+    names: Sequence[str], data: Any, module: Any, metric: Metric, count: int, *, has_positions: bool
+) -> Sequence[str]:
+    """Return the target's `names`, or else those of the module's config, or of the tags that the labels came from."""
+    if len(names) == count or (names and not has_positions):  # the names of images need not be those of their pixels
+        return names
+    return _find_config_names(module, count) or (_find_entity_tags(data, count) if metric.needs_entity_tags else ())
+
+
+def _find_config_names(module: Any, count: int) -> Sequence[str]:
+    """Return a transformers model's `config.id2label`, unless that has its default names or not `count` classes."""
+    labels = getattr(getattr(module, "config", None), "id2label", None)
+    names = {str(number): str(name) for number, name in labels.items()} if isinstance(labels, dict) else {}
+    numbers = [str(number) for number in range(count)]
+    if names.keys() != set(numbers) or all(names[number] == f"LABEL_{number}" for number in numbers):
+        return ()
+    return [names[number] for number in numbers]
+
+
+def _find_entity_tags(data: Any, count: int) -> Sequence[str]:
+    """Return the only list of `count` IOB tags among all columns. Aligned labels lack the names of `ner_tags`."""
+    while isinstance(data, Subset):
+        data = data.dataset
+    features = getattr(data, "features", None)
+    lists = {tuple(find_class_names(data, column)) for column in features} if isinstance(features, dict) else set()
+    fitting = [names for names in lists if len(names) == count and all(map(is_entity_tag, names))]
+    return fitting[0] if len(fitting) == 1 else ()
 
 
 def find_class_names(data: Any, column: str) -> Sequence[str]:

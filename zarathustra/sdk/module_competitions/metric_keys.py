@@ -1,0 +1,256 @@
+"""Checks that a built-in metric fits a module's outputs and labels, and writes it as the keys of an evaluator."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
+from zarathustra.drafting.metric_choice import TAG_METRICS, choose_scoring
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import LeaderboardRows
+from zarathustra.formats.evaluators.data_set import MAX_COLUMNS
+from zarathustra.formats.evaluators.goals import FIRST, LAST, MAX_TARGETS, Goal
+from zarathustra.formats.evaluators.holdout import split_blocks
+from zarathustra.formats.metrics import METRICS, Metric, get_metric
+from zarathustra.formats.metrics.positions import NO_LABEL, OUTSIDE, Positions, is_entity_tag
+from zarathustra.formats.preprocessing import Array, Target
+from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
+from zarathustra.scoring.rows import RowScorer
+from zarathustra.sdk.module_competitions.options import ModuleOptions
+from zarathustra.sdk.module_competitions.pipeline import USUAL_TARGETS
+
+RARE_ROWS: Final = 10  # a class in fewer hidden rows has a very uncertain IoU or F1
+NAMED_CLASSES: Final = 8  # in a message
+
+
+def choose_gap_values(own: ModuleOptions, options: Options) -> dict[str, int]:
+    """Return the columns that may hold class labels, before any is read, with the value for a missing one."""
+    if not (options.metric and get_metric(options.metric).is_classification):
+        return {}
+    return dict.fromkeys([options.target] if options.target else USUAL_TARGETS, get_gap_value(own))
+
+
+def get_gap_value(own: ModuleOptions) -> int:
+    return NO_LABEL if own.ignore_index is None else own.ignore_index
+
+
+def describe_metric(
+    name: str, labels: Array, width: int, layout: Positions | None, own: ModuleOptions, options: Options
+) -> dict[str, Any]:
+    """Return the evaluator's keys for a module with `width` outputs. Raises Invalid if the metric does not fit."""
+    metric, flat = get_metric(str(options.metric)), labels.reshape(len(labels), -1)
+    columns = flat.shape[1]
+    if columns > MAX_COLUMNS:
+        why = f"a metric takes up to {MAX_COLUMNS:,} values in each row, such as a mask of 256 × 256 pixels"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}, but {name!r} has {columns:,}: shrink or crop it, or pass a `loss`")
+    if own.ignore_index is not None and (columns == 1 or not metric.is_classification):
+        raise Invalid(Reason.BAD_SETTING, "`ignore_index` is for the classes of tokens or pixels, and for tags")
+    if layout and not _fits_columns(layout, metric, flat, own):
+        return _describe_positions(name, labels, layout, metric, own)
+    if columns != width and not (metric.is_classification and columns == 1):
+        why = f"{metric.option} cannot compare {width:,} outputs with the {columns:,} values of {name!r} in each row"
+        if metric.is_classification:
+            why += f". Labels of the shape {list(labels.shape[1:])} need logits of that shape, with the classes as a "
+            why += "further first or last axis. `call` can resize or cut them"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. For anything else, pass your own `loss`")
+    return _describe_columns(name, flat, width, own, options, is_per_column=bool(layout or own.keeps_metric))
+
+
+def _fits_columns(layout: Positions, metric: Metric, labels: Array, own: ModuleOptions) -> bool:
+    """Return whether to score each position of a small binary mask as a target of its own, which older operators can.
+
+    For a mean loss without missing labels, that gives the same score.
+    """
+    if layout.logits > 1 or labels.shape[1] > MAX_TARGETS or metric.needs_positions:
+        return False
+    if metric.tally is None:
+        return True
+    return bool(own.keeps_metric) if metric.statistic else not (labels == get_gap_value(own)).any()
+
+
+def _describe_columns(
+    name: str, labels: Array, width: int, own: ModuleOptions, options: Options, *, is_per_column: bool
+) -> dict[str, Any]:
+    """Return the keys for one class, several tags, or numbers."""
+    metric, names = get_metric(str(options.metric)), own.classes or ()
+    classes, gaps = 0, {}
+    if metric.is_classification and labels.shape[1] > 1:
+        classes, gaps = 2, _describe_gaps(name, labels, 2, own)
+        if not gaps:
+            _refuse_one_hot(name, labels, axis=1)
+    elif metric.is_classification:
+        classes = max(2, width)
+        _require_classes(name, np.unique(labels), classes, "Renumber the classes, and remove rows without a label")
+        _require_class_names(names, classes)
+    elif not metric.compares_rows:  # one mean over all values, as torch's losses compute it
+        labels = labels.ravel()
+    positive = str(names.index(options.positive_class)) if options.positive_class in names else options.positive_class
+    keys = choose_scoring(
+        Target(name, tuple(map(str, range(classes)))),
+        labels,
+        metric=options.metric,
+        positive_class=positive,
+        weight=None,
+        is_raw=True,
+        is_per_column=is_per_column,
+    )
+    return keys | gaps
+
+
+def _describe_positions(
+    name: str, labels: Array, layout: Positions, metric: Metric, own: ModuleOptions
+) -> dict[str, Any]:
+    if metric.tally is None:
+        offered = ", ".join(other.option for other in METRICS.values() if other.tally)
+        why = f"{name!r} has a label for each token or pixel, which {metric.option} cannot score"
+        raise Invalid(Reason.BAD_SETTING, f"{why}: use {offered}, or your own `loss`")
+    gaps = _describe_gaps(name, labels, layout.classes, own)
+    if layout.logits == 1 and labels[0].squeeze().ndim > 1:
+        for axis in (1, labels.ndim - 1):
+            _refuse_one_hot(name, labels, axis=axis)
+    _require_class_names(own.classes or (), layout.classes)
+    positions: dict[str, Any] = {"logits": layout.logits, "axis": FIRST if layout.is_class_axis_first else LAST}
+    if metric.needs_entity_tags:
+        positions["tags"] = _list_entity_tags(own)
+    return {"format": EVALUATOR_9, "metric": metric.name, "positions": positions, **gaps}
+
+
+def _list_entity_tags(own: ModuleOptions) -> list[str]:
+    """Return the class names. An ignored class, such as that of padding, is no entity."""
+    tags = [OUTSIDE if number == own.ignore_index else tag for number, tag in enumerate(own.classes or ())]
+    others = [tag for tag in tags if not is_entity_tag(tag)]
+    if others or not tags:
+        found = (
+            f"{others[0]!r} is no such tag" if others else "neither the data's features nor `config.id2label` has any"
+        )
+        why = "entity-f1 needs the classes' IOB or IOBES tags, as in `classes=['O', 'B-PER', 'I-PER']`"
+        raise Invalid(Reason.BAD_SETTING, f"{why}, but {found}")
+    return tags
+
+
+def _describe_gaps(name: str, labels: Array, classes: int, own: ModuleOptions) -> dict[str, Any]:
+    """Return the evaluator's keys for missing labels, if there are any. Raises Invalid for other stray values."""
+    gap, values = get_gap_value(own), np.unique(labels).astype(np.float64)
+    known = values[values != gap]
+    if known.tolist() == [0, 255] and classes == 2:
+        advice = "If 255 is the foreground, divide the masks by 255"
+    else:
+        advice = f"Renumber the classes, or name the value that means no label with `ignore_index`, now {gap}"
+    _require_classes(name, known, classes, advice)
+    if len(known) == len(values):
+        return {}
+    if len(known) < 2:
+        why = f"{name!r} has fewer than two classes, because {gap} means no label"
+        raise Invalid(Reason.BAD_DATA, f"{why}. If it is a class, such as a mask's foreground, give it the number 1")
+    return {"format": EVALUATOR_9, "ignore": gap}
+
+
+def _require_classes(name: str, values: Array, classes: int, advice: str) -> None:
+    if len(strays := np.setdiff1d(values, np.arange(classes))):
+        why = f"{name!r} has the value {strays[0]:g}, but the module's outputs are for the classes 0 to {classes - 1}"
+        raise Invalid(Reason.BAD_DATA, f"{why}. {advice}")
+
+
+def _require_class_names(names: Sequence[str], classes: int) -> None:
+    if names and len(names) != classes:
+        raise Invalid(Reason.BAD_SETTING, f"there are {len(names)} class names, but the module has {classes} classes")
+
+
+def _refuse_one_hot(name: str, labels: Array, *, axis: int) -> None:
+    if labels.shape[axis] > 1 and (labels.sum(axis=axis) == 1).all():
+        raise Invalid(Reason.BAD_DATA, f"{name!r} is one-hot: pass the numbers of the classes, with `argmax({axis})`")
+
+
+def allow_rare_tags(
+    evaluator: Mapping[str, Any],
+    training: Arrays,
+    hidden: Arrays,
+    shown: LeaderboardRows | None,
+    formats: Sequence[str],
+) -> dict[str, str]:
+    """Return the newer format if only that defines the metric on these rows, because some tag is very rare.
+
+    The leaderboard's rows count unless the network is known to lack the format.
+    """
+    metric = get_metric(evaluator["metric"])
+    if not (metric.rare_tag_statistic and "targets" in evaluator):
+        return {}
+    scorer = RowScorer(metric, positive_class=evaluator["positive_class"], target_count=evaluator["targets"])
+
+    def is_defined(labels: Array, weights: Array | None, blocks: Sequence[slice]) -> bool:
+        targets = labels.reshape(len(labels), -1).astype(np.float64)
+        try:
+            scorer.score(np.zeros_like(targets), targets, weights if weights is None else weights.ravel() * 1.0, blocks)
+        except Invalid:
+            return False
+        return True
+
+    scored = select_rows(training, slice(count_rows(hidden))), hidden  # the baseline's first evaluation uses the former
+    parts = [
+        (rows[evaluator["target"]], rows.get(evaluator.get("weight", "")), split_blocks(count_rows(rows)))
+        for rows in scored
+    ]
+    is_older_network = EVALUATOR_4 in formats and EVALUATOR_9 not in formats
+    if shown is not None and not is_older_network:
+        parts.append((shown.targets, None, []))
+    return {} if all(is_defined(*part) for part in parts) else {"format": EVALUATOR_9}
+
+
+def explain_metric(goal: Goal, count: int) -> str:
+    """Return how the metric reads a row's `count` labels, for the summary. A single one needs no words."""
+    metric = goal.definition
+    skipped = "" if goal.ignored is None else f"; {goal.ignored} means no label"
+    if layout := goal.positions:
+        axis = FIRST if layout.is_class_axis_first else LAST
+        logits = "one logit" if layout.logits == 1 else f"{layout.logits:,} logits on the {axis} axis"
+        return f"{metric.label} over all tokens or pixels: {count:,} in each row, with {logits}{skipped}"
+    if count == 1 or metric.is_own_loss:
+        return ""
+    if goal.target_count == 1:
+        pooled = f"{metric.label} of all {count:,} values of each row together, as in torch"
+        return f"{pooled}; scikit-learn would average the columns' roots" if metric.takes_root else pooled
+    if metric.joins_targets:
+        return f"{metric.label} of {count:,} tags{skipped}"
+    return f"{metric.label} of each of the {count:,} columns, averaged{skipped}"
+
+
+def compare_with_last_round(
+    goal: Goal, last: Goal, layout: Positions | None, own: ModuleOptions, options: Options
+) -> list[str]:
+    """Warn if the last round scored each tag with a metric whose name now means something else for tags."""
+    option = last.definition.option
+    if last.target_count == 1 or option not in TAG_METRICS or options.metric != option:
+        return []
+    if layout and last.definition.statistic is None:  # a mask's mean accuracy is that of its pixels
+        return []
+    old = f"the mean of each column's {last.definition.label}, which also rewards predicting that a tag is absent"
+    if own.keeps_metric:
+        return [
+            f"As in competition {own.after}, {option} is {old}. For scikit-learn's meaning, pass metric={option!r}."
+        ]
+    if (goal.metric, goal.target_count) == (last.metric, last.target_count):
+        return []
+    return [f"{option} is now as in scikit-learn. In competition {own.after} it was {old}, so the scores differ."]
+
+
+def check_rare_classes(goal: Goal, labels: Array, names: Sequence[str]) -> list[str]:
+    """Warn of classes that few hidden rows have, if each class counts as much as any other."""
+    tally = goal.definition.tally
+    if not (goal.positions and tally and tally.is_per_class):
+        return []
+    present = np.concatenate([np.unique(row) for row in labels]).astype(np.int64)
+    rows = np.bincount(present[present != goal.ignored], minlength=goal.positions.classes)
+    rare = [number for number in np.flatnonzero(rows < RARE_ROWS).tolist() if number != goal.ignored]
+    if not rare:
+        return []
+    listed = [f"{names[number] if names else number} ({rows[number]})" for number in rare[:NAMED_CLASSES]]
+    if len(rare) > NAMED_CLASSES:
+        listed.append(f"{len(rare) - NAMED_CLASSES:,} more")
+    return [
+        f"Fewer than {RARE_ROWS} hidden rows have these classes: {', '.join(listed)}. Each class counts as much as any "
+        f"other in {goal.definition.label}, even if it is only predicted, so gains are hard to prove. Add such rows, "
+        "or merge the classes."
+    ]

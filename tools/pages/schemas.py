@@ -382,7 +382,7 @@ def build_metadata() -> Schema:
             "predecessor": {"type": "integer", "description": "the project from whose champion this one starts"},
             "dataset": {
                 "type": "object",
-                "description": "the `targets`, `validationRows`, `tokenizer` and `classes` of a module's competition",
+                "description": "a module's `targets`, `validationRows`, `tokenizer`, `classes` and `ordered`",
             },
             "rawOutputs": {
                 "type": "boolean",

@@ -274,9 +274,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.competitions.creating.creation.MANY_DUPLICATES": (
         "zarathustra.sdk.competitions.creating.hidden_rows.MANY_DUPLICATES"
     ),
-    "zarathustra.sdk.competitions.creating.creation.RARE_ROWS": (
-        "zarathustra.sdk.competitions.creating.hidden_rows.RARE_ROWS"
-    ),
+    "zarathustra.sdk.competitions.creating.creation.RARE_ROWS": "zarathustra.drafting.labels.RARE_ROWS",
     "zarathustra.sdk.competitions.creating.creation.TEST_SET_IS": (
         "zarathustra.sdk.competitions.creating.hidden_rows.TEST_SET_IS"
     ),

@@ -21,6 +21,7 @@ ENOUGH_VALIDATION_ROWS: Final = 4_000
 LEADERBOARD_SHARE: Final = 0.1  # of all rows
 MAX_LEADERBOARD_ROWS: Final = 5_000
 MAX_LEADERBOARD_OUTPUTS: Final = 250_000  # rows × outputs, so that an entrant uploads at most 1 MB of predictions
+MAX_RUNS: Final = 4  # per label, on average; labels in so few runs can be guessed from their counts
 
 
 @dataclass(frozen=True)
@@ -106,7 +107,7 @@ def split_by_group(
     """
     _, numbers, sizes = np.unique(groups, return_inverse=True, return_counts=True)
     order = np.random.default_rng(0).permutation(len(sizes))
-    largest = 2 * count // min_groups
+    largest = count_max_group_rows(count, min_groups)
     eligible = order[sizes[order] <= largest]
     totals = np.cumsum(sizes[eligible])
     chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, min_rows) + 1)]
@@ -122,6 +123,11 @@ def split_by_group(
     if len(eligible) < len(sizes):
         notes["groups"] += f"; {len(sizes) - len(eligible):,} with more than {largest:,} rows are too large to hide"
     return Split(rows[adjacent[~is_hidden]], rows[adjacent[is_hidden]], notes)
+
+
+def count_max_group_rows(hidden_rows: int, min_groups: int) -> int:
+    """Return the size of the largest group that leaves the jackknife's blocks about independent: two of them."""
+    return 2 * hidden_rows // min_groups
 
 
 def split_by_time(rows: Rows, times: Array, count: int, *, most: int, min_rows: int = MIN_ROWS) -> Split:
@@ -157,7 +163,7 @@ def set_aside_leaderboard(
     """
     rows = split.public
     share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
-    count = min(share, MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs, len(split.hidden), len(rows) // 4)
+    count = min(share, count_max_leaderboard_rows(outputs), len(split.hidden), len(rows) // 4)
     if count < minimums.leaderboard_rows:
         return split
     if groups is None and times is None:
@@ -171,6 +177,11 @@ def set_aside_leaderboard(
     if is_chosen.sum() < minimums.leaderboard_rows:
         return split
     return replace(split, public=rows[~is_chosen], leaderboard=rows[is_chosen])
+
+
+def count_max_leaderboard_rows(outputs: int) -> int:
+    """Return the size of the largest leaderboard for which entrants upload this many values for each row."""
+    return min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs)
 
 
 def _choose_small_groups(groups: Array, count: int, min_groups: int) -> Array:
@@ -196,6 +207,12 @@ def list_folds(rows: int, keys: Array | None = None, *, is_by_time: bool = False
             break
         folds.append((training, everything[start:stop]))
     return folds[:TIME_FOLDS] if is_by_time else folds
+
+
+def is_sorted_by_label(labels: Array) -> bool:
+    """Return whether each label fills a few long runs of rows, in any order of the labels."""
+    runs = 1 + len(_find_boundaries(labels))
+    return runs <= min(MAX_RUNS * len(np.unique(labels)), len(labels) / 4)
 
 
 def _find_boundaries(keys: Array) -> Rows:

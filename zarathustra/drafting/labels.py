@@ -11,6 +11,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.data_file import DataFile
 from zarathustra.datasets.features import HEADER_BYTES, Rows, format_count
+from zarathustra.drafting.metric_choice import is_for_tags
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
@@ -26,6 +27,8 @@ from zarathustra.formats.preprocessing import (
 
 NOTABLE_ROUNDING: Final = 1e-3  # of a target's standard deviation
 MAX_ROUNDING: Final = 0.25
+RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
+NAMED_CLASSES: Final = 8
 
 
 @dataclass(frozen=True)
@@ -89,14 +92,39 @@ def select_complete_rows(
         if columns[name].dtype == object or columns[name].ndim > 1:
             role = "--weight" if name == weight else "with several targets, each"
             raise Invalid(Reason.BAD_DATA, f"{role} must be a column of numbers, but {name!r} is not")
-        if missing := len(rows) - len(known := rows[is_present(columns[name][rows])]):
-            notes[f"without {name}"] = f"{format_count(missing)} left out"
-        rows = known
+        rows = select_known_rows(rows, is_present(columns[name][rows]), name, notes)
     weights = np.ones(1) if weight is None or not len(rows) else columns[weight][rows]
     if weights.min() < 0 or not 1e-30 < weights.max() < 1e30:
         found = f"{weights.min():g} to {weights.max():g}"
         raise Invalid(Reason.BAD_DATA, f"weights must not be negative, all zero or huge, but {weight!r} has {found}")
     return rows
+
+
+def select_known_rows(rows: Rows, is_known: Array, name: str, notes: dict[str, str]) -> Rows:
+    """Return the rows that have a value in the column `name`, and note how many are left out."""
+    if missing := int(np.count_nonzero(~is_known)):
+        notes[f"without {name}"] = f"{format_count(missing)} left out"
+    return rows[is_known]
+
+
+def is_one_hot(labels: Array, metric: str | None) -> bool:
+    """Return whether the labels' columns stand for one class in each row. A metric for tags overrules that."""
+    if labels.shape[1] == 1 or (metric and is_for_tags(metric)):
+        return False
+    return bool(np.isin(labels, (0, 1)).all() and (labels.sum(axis=1) == 1).all())
+
+
+def list_rare_classes(hidden_rows: Mapping[str, int]) -> str:
+    """List the classes that too few hidden rows have, with those counts. The text is empty if there are none."""
+    rare = [f"{name} ({rows})" for name, rows in hidden_rows.items() if rows < RARE_ROWS]
+    others = f" and {len(rare) - NAMED_CLASSES:,} more" if len(rare) > NAMED_CLASSES else ""
+    return ", ".join(rare[:NAMED_CLASSES]) + others
+
+
+def describe_rare_classes(hidden_rows: Mapping[str, int]) -> dict[str, str]:
+    """Return the summary's line about rare classes, if there are any."""
+    rare = list_rare_classes(hidden_rows)
+    return {"rare classes": f"too few hidden rows to judge {rare}"} if rare else {}
 
 
 def number_groups(keys: Array, rows: Rows, *, first: int = 0) -> Array:

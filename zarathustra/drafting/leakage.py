@@ -2,11 +2,11 @@
 
 import warnings
 from collections.abc import Iterator
+from contextlib import AbstractContextManager, nullcontext
+from importlib.util import find_spec
 from typing import Final
 
 import numpy as np
-from sklearn.linear_model import LogisticRegression
-from threadpoolctl import threadpool_limits
 
 from zarathustra.core.formatting.sentences import join_names
 from zarathustra.datasets.features import Rows, take_rows
@@ -27,7 +27,9 @@ FITTED_SHARE: Final = 0.9  # of the rows; the others may have typos
 MAX_LOGARITHM: Final = 30  # a larger target is not the logarithm of a sum
 
 
-def warn_about_leakage(inputs: Columns, targets: Columns, split: Split, *, has_classes: bool) -> list[str]:
+def warn_about_leakage(
+    inputs: Columns, targets: Columns, split: Split, *, has_classes: bool, remedy: str = "remove it with --drop"
+) -> list[str]:
     """Return a warning for each set of a table's inputs that gives a target away."""
     known, hidden = (sample_rows(one, LOOKUP_ROWS) for one in (split.public, split.hidden))
     rows, found = np.append(known, hidden), []
@@ -42,7 +44,7 @@ def warn_about_leakage(inputs: Columns, targets: Columns, split: Split, *, has_c
         ]
         found += [
             f"The target {target!r} follows almost exactly from {source}, so an entry can win without learning "
-            "anything. An input that will not be known when you predict is a leak: remove it with --drop."
+            f"anything. An input that will not be known when you predict is a leak: {remedy}."
             for source in sources
         ]
     return found
@@ -52,7 +54,7 @@ def find_formulas(inputs: Columns, labels: Array, *, has_classes: bool) -> list[
     """Return sets of inputs whose weighted sum, product or ratio is the label, or decides the class by thresholds."""
     rows = _choose_rows(labels)
     columns, found = {name: _to_numbers(one) for name, one in take_rows(inputs, rows).items()}, list[list[str]]()
-    with threadpool_limits(1), warnings.catch_warnings(action="ignore"), np.errstate(all="ignore"):
+    with _use_one_thread(), warnings.catch_warnings(action="ignore"), np.errstate(all="ignore"):
         while columns and len(found) < MAX_FORMULAS:
             formulas = _iter_formulas(np.column_stack(list(columns.values())), labels[rows], has_classes=has_classes)
             if (terms := next(formulas, None)) is None:
@@ -60,6 +62,21 @@ def find_formulas(inputs: Columns, labels: Array, *, has_classes: bool) -> list[
             found.append([name for position, name in enumerate(columns) if position in terms])
             columns = {name: values for name, values in columns.items() if name not in found[-1]}
     return found
+
+
+def _use_one_thread() -> AbstractContextManager[object]:
+    if not _has_scikit_learn():
+        return nullcontext()
+    import sklearn.linear_model  # noqa: F401  (the limit applies only to libraries that are loaded)
+    from threadpoolctl import threadpool_limits
+
+    limit: AbstractContextManager[object] = threadpool_limits(1)
+    return limit
+
+
+def _has_scikit_learn() -> bool:
+    """Return whether thresholds can be searched. The owner of a torch module need not install the extra `data`."""
+    return find_spec("sklearn") is not None
 
 
 def _to_numbers(values: Array) -> Array:
@@ -97,7 +114,7 @@ def _iter_formulas(inputs: Array, labels: Array, *, has_classes: bool) -> Iterat
     for x, y in [(inputs, labels), *([] if has_classes else transformed)]:
         subsets = _iter_subsets(x, y[:, None], MAX_TERMS)
         yield from (terms for terms, chosen, wanted in subsets if _is_linear(chosen, wanted[:, 0]))
-    if has_classes:
+    if has_classes and _has_scikit_learn():
         classes, sizes = np.unique(labels, return_counts=True)
         one_hot = 1.0 * (labels[:, None] == classes[np.argsort(-sizes)[:MAX_CLASSES]])
         one_hot[~one_hot.any(axis=1)] = np.nan
@@ -154,6 +171,8 @@ def _is_linear(x: Array, y: Array) -> bool:
 
 
 def _is_separable(x: Array, classes: Array) -> bool:
+    from sklearn.linear_model import LogisticRegression
+
     by_chance = len(classes) - np.bincount(classes).max()
     if by_chance < MIN_MISTAKES:
         return False

@@ -14,7 +14,7 @@ import pyarrow as pa
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Rows, format_count
 from zarathustra.datasets.sources import read_cells
-from zarathustra.datasets.splits import MAX_LEADERBOARD_OUTPUTS, MAX_LEADERBOARD_ROWS, Split
+from zarathustra.datasets.splits import Split, count_max_leaderboard_rows
 from zarathustra.datasets.tables.arrow_types import convert_to_text, convert_typed
 from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import Request, Table, fold_name, refuse
@@ -85,7 +85,7 @@ def keep_split(
     if keys is not None and options.time and (keys[others] > keys[hidden].min()).any():
         raise refuse(f"the rows that the split column marks as test are not the latest by {options.time}")
     marked = others[subsets[others] == LEADERBOARD]
-    board = marked[-min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs, len(hidden)) :]
+    board = marked[-min(count_max_leaderboard_rows(outputs), len(hidden)) :]
     board = board if options.has_leaderboard and len(board) >= options.minimums.leaderboard_rows else board[:0]
     if len(board) < len(marked):
         notes["unused"] = f"{format_count(len(marked) - len(board))} that the leaderboard cannot use left out"

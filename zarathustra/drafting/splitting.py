@@ -6,7 +6,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.features import Rows, format_count
+from zarathustra.datasets.features import Rows
 from zarathustra.datasets.splits import (
     MIN_TRAINING_ROWS,
     Split,
@@ -18,6 +18,7 @@ from zarathustra.datasets.splits import (
 )
 from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import find_column
+from zarathustra.drafting.labels import select_known_rows
 from zarathustra.drafting.options import Options
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
@@ -36,6 +37,11 @@ def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
         return values
     if options.time:
         raise Invalid(Reason.BAD_DATA, f"--time needs dates or numbers, but {name!r} holds text")
+    return number_group_names(values)
+
+
+def number_group_names(values: Array) -> Array:
+    """Return a number for each text, with NaN for missing ones. Case and spacing do not matter."""
     codes, names = encode_texts(values)
     firsts: dict[str, int] = {}  # P7 and p7 are one patient, who must not be in both sets
     merged = [firsts.setdefault(fold_text(one), code) for code, one in enumerate(names)]
@@ -58,7 +64,8 @@ def split_rows(
     In a split by group or time, rows whose group or time is missing are left out. The size of the leaderboard split
     depends on the number of a model's `outputs` per row.
     """
-    known = rows if keys is None else rows[is_present(keys[rows])]
+    key, left_out = str(options.group or options.time), dict[str, str]()
+    known = rows if keys is None else select_known_rows(rows, is_present(keys[rows]), key, left_out)
     minimums = options.minimums
     min_rows, spare = _choose_min_hidden_rows(len(known), options), minimums.training_rows if is_first else 0
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=spare, min_rows=min_rows)
@@ -68,9 +75,7 @@ def split_rows(
         split = split_by_group(known, keys[known], count, min_rows=min_rows, min_groups=minimums.hidden_groups)
     else:
         split = split_by_time(known, keys[known], count, most=most, min_rows=min_rows)
-    notes = dict(split.notes)
-    if len(known) < len(rows):
-        notes[f"without {options.group or options.time}"] = f"{format_count(len(rows) - len(known))} left out"
+    notes = split.notes | left_out
     if count != round(options.holdout * len(known)):
         limit = f"the test set has at least {min_rows}" if count == min_rows else f"operators can score {most:,}"
         notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because {limit} rows"

@@ -76,10 +76,14 @@ def require_useful_own_model(validation: Validation) -> None:
         )
 
 
+def is_clearly_better(model: PseudoValues, rival: PseudoValues) -> bool:
+    leads = np.subtract(model, rival)
+    return bool(leads.mean() > CLEAR_LEAD * leads.std(ddof=1) / len(leads) ** 0.5)
+
+
 def warn_about_useless_baseline(validation: Validation) -> list[str]:
     """Return a warning unless the baseline is clearly better than a constant."""
-    leads = np.subtract(validation.runs[validation.baseline], validation.runs[CONSTANT])
-    if leads.mean() > CLEAR_LEAD * leads.std(ddof=1) / len(leads) ** 0.5:
+    if is_clearly_better(validation.runs[validation.baseline], validation.runs[CONSTANT]):
         return []
     return [
         "The baseline is not clearly better than a constant. Either the inputs say little about the target and luck "

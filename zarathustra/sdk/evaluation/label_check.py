@@ -23,6 +23,7 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
+from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.formats.model_file import measure_usage, read_model
@@ -148,7 +149,10 @@ def check_labels(artefacts: Artefacts, model: bytes, *, has_fitted_table: bool =
         rows = rows.select(np.sort(np.random.default_rng(0).permutation(len(rows.targets))[:count]))
     outputs, baseline = rows.predict(model), None
     try:
-        score, constant = rows.score(outputs), max(map(rows.score, _list_constants(rows, outputs.shape)))
+        score = rows.score(outputs)
+        goal, weights = rows.evaluator.goals[0], rows.evaluator.compute_weights(rows.samples)
+        constants = list_constants(goal, rows.targets, weights, outputs.shape[1])
+        constant = max(rows.score(np.broadcast_to(row, outputs.shape)) for row in constants)
     except Invalid:
         return None
     with suppress(Invalid):  # the owner's file must not keep anybody from entering
@@ -224,19 +228,29 @@ def _find_misreading(
     return ""
 
 
-def _list_constants(rows: LabelledRows, shape: tuple[int, ...]) -> Iterator[Array]:
-    """Yield constant outputs, of which one is the best or nearly so for each metric."""
-    goal, targets, weights = rows.evaluator.goals[0], rows.targets, rows.evaluator.compute_weights(rows.samples)
+def list_constants(goal: Goal, targets: Array, weights: Array | None, outputs: int) -> list[Array]:
+    """Return rows of outputs, of which one is the best constant prediction or nearly so for each metric."""
     if goal.definition.is_regression:
         means = [np.average(one, axis=0, weights=weights) for one in (targets, np.log1p(targets.clip(0)))]
         found = [means[0], np.expm1(means[1]), *np.quantile(targets, QUANTILES, axis=0)]
-    elif shape[1] == 1 or goal.target_count > 1:  # one logit for each target
-        share = np.average(targets, axis=0, weights=weights).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
+    elif layout := goal.positions:
+        counts = np.bincount(targets[targets != goal.ignored].astype(np.int64), minlength=layout.classes)
+        logits = np.log(counts.clip(MIN_PROBABILITY))
+        repeat = np.repeat if layout.is_class_axis_first else np.tile
+        found = [np.diff(logits) if layout.logits == 1 else repeat(logits, targets.shape[1])]
+    elif outputs == 1 or goal.target_count > 1:  # one logit for each target
+        positive, known = (np.average(cells, 0, weights) for cells in (targets == 1, targets != goal.ignored))
+        share = (positive / known.clip(MIN_PROBABILITY)).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
         found = [np.log(share / (1 - share)), np.ones(1), -np.ones(1)]
     else:
-        counts = np.bincount(_list_classes(targets), weights, shape[1])
-        found = [np.log(counts.clip(MIN_PROBABILITY)), *(np.eye(2) if shape[1] == 2 else ())]
-    return (np.broadcast_to(one, shape) for one in found)
+        counts = np.bincount(_list_classes(targets), weights, outputs)
+        found = [np.log(counts.clip(MIN_PROBABILITY)), *(np.eye(2) if outputs == 2 else ())]
+    return [np.broadcast_to(row, outputs) for row in found]
+
+
+def are_probabilities(goal: Goal, outputs: Array) -> bool:
+    """Return whether outputs that the metric reads as logits look like probabilities."""
+    return goal.definition.is_classification and bool(outputs.min() >= 0 and outputs.max() <= 1)
 
 
 def _list_classes(targets: Array) -> Array:
@@ -249,7 +263,7 @@ def _list_readings(
     goal = rows.evaluator.goals[0]
     if goal.definition.is_regression:
         yield from _read_as_transformed(outputs, rows.targets)
-    elif outputs.min() >= 0 and outputs.max() <= 1:
+    elif are_probabilities(goal, outputs):
         is_implied = ~outputs.any(axis=0) & (outputs.shape[1] == 2)  # a single output became the logits 0 and x
         clipped = np.where(is_implied, 1 - outputs[:, ::-1], outputs).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
         logits = np.log(clipped / (1 - clipped) if outputs.shape[1] == goal.target_count else clipped)

@@ -12,7 +12,7 @@ from zarathustra.datasets.features import format_count, take_rows
 from zarathustra.drafting.baselines.objectives import fit_constant
 from zarathustra.drafting.baselines.problem import Folds, Problem, find_scale
 from zarathustra.drafting.baselines.validation import Validation, score_outputs
-from zarathustra.drafting.labels import Encoded, attach_labels
+from zarathustra.drafting.labels import Encoded, attach_labels, describe_rare_classes
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import describe_split
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
@@ -30,7 +30,6 @@ from zarathustra.kinds.registry import get_kind
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 
 TEST_SET_IS: Final = "The hidden test set is"
-RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
 MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
 
 Unused = Sequence[tuple[Array, Array]]  # the training and the hidden values of each column that models do not get
@@ -79,10 +78,7 @@ def check_test_set(
             raise Invalid(Reason.BAD_DATA, why)
     if target.classes:
         sizes = np.bincount(hidden.targets, minlength=len(target.classes))
-        rare = [f"{name} ({size})" for name, size in zip(target.classes, sizes, strict=True) if size < RARE_ROWS]
-        if rare:
-            shown = ", ".join(rare[:8]) + (f" and {len(rare) - 8} more" if len(rare) > 8 else "")
-            notes["rare classes"] = f"too few hidden rows to judge {shown}"
+        notes |= describe_rare_classes(dict(zip(target.classes, sizes.tolist(), strict=True)))
     if duplicates := count_duplicates(training, hidden, unused):
         notes["duplicates"] = (
             f"{format_count(duplicates, 'hidden row')} with the same inputs and target as a training row"

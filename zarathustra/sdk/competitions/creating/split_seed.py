@@ -6,15 +6,13 @@ as a whole or within groups, it says something about every hidden row.
 """
 
 from hashlib import sha256
-from typing import Final
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from zarathustra.datasets.splits import is_sorted_by_label
 from zarathustra.formats.preprocessing import Array, Columns
-
-MAX_RUNS: Final = 4  # per label, on average; labels in so few runs can be guessed from their counts
 
 
 def choose_seed(labels: Array, inputs: Columns, *, has_classes: bool) -> int:
@@ -24,8 +22,7 @@ def choose_seed(labels: Array, inputs: Columns, *, has_classes: bool) -> int:
     """
     ranks = (_rank(one) for one in inputs.values() if one.ndim == 1)
     positional = (one for one in ranks if _is_ordered(one) or _is_clustered(one))
-    runs = 1 + np.count_nonzero(labels[1:] != labels[:-1])
-    if runs <= min(MAX_RUNS * len(np.unique(labels)), len(labels) / 4):
+    if is_sorted_by_label(labels):
         return sum(map(_hash, positional))
     return _hash(labels) if _is_ordered(labels) or (has_classes and next(positional, None) is not None) else 0
 

@@ -23,7 +23,7 @@ Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that i
 
 MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration")
 SHARED_OPTIONS: Final = ("metric", "licence", "after")
-TEST_OPTIONS: Final = ("test", "validation", "loss", "call", "classes", "ignore_index", "is_unproven")
+TEST_OPTIONS: Final = ("test", "validation", "loss", "call", "classes", "ignore_index", "ordered", "is_unproven")
 # The options that a competition on a module shares with a continuous project, and with other competitions.
 WITH_TEST: Final = (
     *("module", "weights", "higher_is_better", "best", *SHARED_OPTIONS),
@@ -108,6 +108,12 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             type=int,
             metavar="LABEL",
             help="With --test: the label of a token, pixel or tag that the metric skips besides NaN and -100.",
+        ),
+        click.option(
+            "--ordered/--unordered",
+            default=None,
+            help="With --test: whether its rows are in time order, oldest first. By default, overlapping rows are "
+            "detected, and all others are shuffled.",
         ),
         click.option(
             "--unproven",

@@ -1,36 +1,31 @@
 """Checks that a built-in metric fits a module's outputs and labels, and writes it as the keys of an evaluator."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
+from zarathustra.drafting.labels import RARE_ROWS, list_rare_classes
 from zarathustra.drafting.metric_choice import TAG_METRICS, choose_scoring
 from zarathustra.drafting.options import Options
-from zarathustra.drafting.parts import LeaderboardRows
 from zarathustra.formats.evaluators.data_set import MAX_COLUMNS
 from zarathustra.formats.evaluators.goals import FIRST, LAST, MAX_TARGETS, Goal
-from zarathustra.formats.evaluators.holdout import split_blocks
 from zarathustra.formats.metrics import METRICS, Metric, get_metric
 from zarathustra.formats.metrics.positions import NO_LABEL, OUTSIDE, Positions, is_entity_tag
 from zarathustra.formats.preprocessing import Array, Target
-from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
-from zarathustra.scoring.rows import RowScorer
+from zarathustra.formats.versions import EVALUATOR_9
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.pipeline import USUAL_TARGETS
 
-RARE_ROWS: Final = 10  # a class in fewer hidden rows has a very uncertain IoU or F1
-NAMED_CLASSES: Final = 8  # in a message
 
-
-def choose_gap_values(own: ModuleOptions, options: Options) -> dict[str, int]:
-    """Return the columns that may hold class labels, before any is read, with the value for a missing one."""
-    if not (options.metric and get_metric(options.metric).is_classification):
+def choose_gap_values(own: ModuleOptions, options: Options) -> dict[str, float]:
+    """Return the columns that may hold a metric's labels, before any is read, with the value for a missing one."""
+    if not options.metric:
         return {}
-    return dict.fromkeys([options.target] if options.target else USUAL_TARGETS, get_gap_value(own))
+    gap = get_gap_value(own) if get_metric(options.metric).is_classification else np.nan
+    return dict.fromkeys([options.target] if options.target else USUAL_TARGETS, gap)
 
 
 def get_gap_value(own: ModuleOptions) -> int:
@@ -79,11 +74,11 @@ def _describe_columns(
     classes, gaps = 0, {}
     if metric.is_classification and labels.shape[1] > 1:
         classes, gaps = 2, _describe_gaps(name, labels, 2, own)
-        if not gaps:
-            _refuse_one_hot(name, labels, axis=1)
     elif metric.is_classification:
         classes = max(2, width)
-        _require_classes(name, np.unique(labels), classes, "Renumber the classes, and remove rows without a label")
+        _require_classes(
+            name, np.unique(labels), classes, f"Renumber the classes, and give rows without a label {NO_LABEL}"
+        )
         _require_class_names(names, classes)
     elif not metric.compares_rows:  # one mean over all values, as torch's losses compute it
         labels = labels.ravel()
@@ -164,41 +159,6 @@ def _refuse_one_hot(name: str, labels: Array, *, axis: int) -> None:
         raise Invalid(Reason.BAD_DATA, f"{name!r} is one-hot: pass the numbers of the classes, with `argmax({axis})`")
 
 
-def allow_rare_tags(
-    evaluator: Mapping[str, Any],
-    training: Arrays,
-    hidden: Arrays,
-    shown: LeaderboardRows | None,
-    formats: Sequence[str],
-) -> dict[str, str]:
-    """Return the newer format if only that defines the metric on these rows, because some tag is very rare.
-
-    The leaderboard's rows count unless the network is known to lack the format.
-    """
-    metric = get_metric(evaluator["metric"])
-    if not (metric.rare_tag_statistic and "targets" in evaluator):
-        return {}
-    scorer = RowScorer(metric, positive_class=evaluator["positive_class"], target_count=evaluator["targets"])
-
-    def is_defined(labels: Array, weights: Array | None, blocks: Sequence[slice]) -> bool:
-        targets = labels.reshape(len(labels), -1).astype(np.float64)
-        try:
-            scorer.score(np.zeros_like(targets), targets, weights if weights is None else weights.ravel() * 1.0, blocks)
-        except Invalid:
-            return False
-        return True
-
-    scored = select_rows(training, slice(count_rows(hidden))), hidden  # the baseline's first evaluation uses the former
-    parts = [
-        (rows[evaluator["target"]], rows.get(evaluator.get("weight", "")), split_blocks(count_rows(rows)))
-        for rows in scored
-    ]
-    is_older_network = EVALUATOR_4 in formats and EVALUATOR_9 not in formats
-    if shown is not None and not is_older_network:
-        parts.append((shown.targets, None, []))
-    return {} if all(is_defined(*part) for part in parts) else {"format": EVALUATOR_9}
-
-
 def explain_metric(goal: Goal, count: int) -> str:
     """Return how the metric reads a row's `count` labels, for the summary. A single one needs no words."""
     metric = goal.definition
@@ -243,14 +203,15 @@ def check_rare_classes(goal: Goal, labels: Array, names: Sequence[str]) -> list[
         return []
     present = np.concatenate([np.unique(row) for row in labels]).astype(np.int64)
     rows = np.bincount(present[present != goal.ignored], minlength=goal.positions.classes)
-    rare = [number for number in np.flatnonzero(rows < RARE_ROWS).tolist() if number != goal.ignored]
-    if not rare:
+    counts = {
+        names[number] if names else str(number): count
+        for number, count in enumerate(rows.tolist())
+        if number != goal.ignored
+    }
+    if not (rare := list_rare_classes(counts)):
         return []
-    listed = [f"{names[number] if names else number} ({rows[number]})" for number in rare[:NAMED_CLASSES]]
-    if len(rare) > NAMED_CLASSES:
-        listed.append(f"{len(rare) - NAMED_CLASSES:,} more")
     return [
-        f"Fewer than {RARE_ROWS} hidden rows have these classes: {', '.join(listed)}. Each class counts as much as any "
+        f"Fewer than {RARE_ROWS} hidden rows have these classes: {rare}. Each class counts as much as any "
         f"other in {goal.definition.label}, even if it is only predicted, so gains are hard to prove. Add such rows, "
         "or merge the classes."
     ]

@@ -55,7 +55,7 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
             arguments = tmp_path / (folder or str(number)), build_rows(100, 0), settings, options
             return await create_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
-        await create(1, "log-loss", classes=["a", "b", "c"])
+        await create(1, "log-loss", classes=["a", "b", "c"], ordered=True)
         for number in (1, 2):
             contest, dispute_blocks = await win(prepared, tmp_path / str(number), Classifier(number))
             with pytest.raises(Invalid, match="not over yet"):
@@ -70,6 +70,7 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
             assert draft.warnings[0].count("800 repeat rows of competition") == number
             about = draft.artefacts.spec.metadata
             assert (about.predecessor, about.dataset.classes) == (contest.project_id, ("a", "b", "c"))
+            assert "declared as ordered" in draft.notes["test rows"]
 
         module = Saturating()
         with pytest.warns(UserWarning, match="returns other outputs"):

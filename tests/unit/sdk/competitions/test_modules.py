@@ -213,7 +213,9 @@ TEMPERATURE = torch.ones((), requires_grad=True)
         ({"test": TEST | {"label": TEST["label"] - 1}}, "has the value -1"),
         ({"test": TEST | {"site": TEST["label"]}, "group": "site"}, "32 groups"),
         (with_columns(x=lambda rows: ["a text"] * len(rows["x"])), "tokenize"),
-        (with_columns(label=lambda rows: np.eye(3)[rows["label"]]), "one-hot"),
+        ({"test": TEST | {"label": TEST["label"] * np.nan}}, "no test row has a label"),
+        ({"ordered": "yes"}, "True or False"),
+        ({"ordered": True, "group": "site"}, "`ordered` and `group` cannot be combined"),
         (with_columns(extra=lambda rows: rows["x"]), "`drop` columns"),
         (
             {**with_columns(kind=lambda rows: rows["label"]), "call": lambda model, x, kind: model(x)},
@@ -267,9 +269,13 @@ def test_command_line_writes_the_same_competition(tmp_path, monkeypatch):
         "train.npz",
     ]
     assert "needs --test" in CliRunner().invoke(cli, command).output
-    command += ["--test", "test.npz", "--deadline", "30d", "--loss", "cross_entropy", "--metric", "NLL"]
+    command += ["--test", "test.npz", "--deadline", "30d", "--loss", "cross_entropy", "--metric", "NLL", "--ordered"]
     assert "--goal cannot be combined with --test" in CliRunner().invoke(cli, [*command, "--goal", "1"]).output
     result = CliRunner().invoke(cli, command)
     assert "Scores on 1,000 hidden rows" in result.output, result.output
+    np.testing.assert_equal(load(load_project(Path("cli")).test_set)["x"], TEST["x"])
+    command[2], command[-1] = "shuffled", "--unordered"
+    assert CliRunner().invoke(cli, command).exit_code == 0
+    assert load_project(Path("shuffled")).spec.metadata.dataset.ordered is False
     draft = create(Path("api"), loss=cross_entropy, metric="NLL")
     assert json.loads(load_project(Path("cli")).artefacts.evaluator) == json.loads(draft.artefacts.evaluator)

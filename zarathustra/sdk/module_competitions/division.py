@@ -1,0 +1,213 @@
+"""Orders a module's test rows, and divides them into the leaderboard's rows and the hidden test set."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
+from zarathustra.datasets.splits import is_sorted_by_label
+from zarathustra.drafting.options import Options
+from zarathustra.drafting.parts import find_scoring_problem
+from zarathustra.formats.architecture import FLOAT32
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251  (no graph yet)
+from zarathustra.formats.evaluators.goals import Goal
+from zarathustra.formats.strict_json import encode_document
+from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
+from zarathustra.scoring.rows import RowScorer
+from zarathustra.sdk.module_competitions.overlap import Order, Overlap, count_gap_rows, find_overlap, measure_leak
+from zarathustra.sdk.module_competitions.pipeline import Pipeline
+from zarathustra.sdk.module_competitions.rows import Rows
+from zarathustra.sdk.module_competitions.splitting import count_leaderboard_rows
+from zarathustra.sdk.module_competitions.targets import check_revealing_inputs, list_numeric_targets
+
+# Shares of the hidden rows. Chance reaches about 2 %, and dropping a leaderboard costs little.
+MAX_LEADERBOARD_LEAK, MAX_TRAINING_LEAK = 0.05, 0.1
+INDEPENDENT: Final = (
+    "taken as independent, and shuffled. If they overlap or follow each other in time, pass `ordered=True`. If some "
+    "belong together, name their `group`"
+)
+IN_ORDER: Final = (
+    "not taken as independent: they {}, and stay in time order. For independent rows or groups, pass `ordered=False` "
+    "or a `group`"
+)
+FEW_PERIODS: Final = "In time order, {} once a short period is left out: add rows, so that the labels vary in several"
+SHUFFLED: Final = (
+    "The test rows overlap, but are shuffled, so luck can pass for a proven gain. Pass them with the oldest first and "
+    "without `ordered=False`, or name the `group` of each series."
+)
+
+
+@dataclass(frozen=True)
+class Division:
+    """The rows of the three files. `leaderboard` is None if there is none.
+
+    `has_rare_tags` means that only `evaluator/9` defines the metric on them.
+    """
+
+    public: Arrays
+    hidden: Arrays
+    leaderboard: Arrays | None = None
+    notes: Mapping[str, str] = field(default_factory=dict)
+    warnings: Sequence[str] = ()
+    has_rare_tags: bool = False
+
+
+@dataclass(frozen=True)
+class _Scoring:
+    """A competition's evaluator, for a module with so many `outputs` in each row."""
+
+    pipeline: Pipeline
+    evaluator: Evaluator
+    outputs: int
+
+    @property
+    def goal(self) -> Goal:
+        return self.evaluator.goals[0]
+
+    def find_problem(self, rows: Arrays, *, needs_blocks: bool = True) -> str:
+        labels = self.pipeline.to_stored(rows)
+        return find_scoring_problem(self.evaluator, labels, outputs=self.outputs, needs_blocks=needs_blocks)
+
+    def measure_leak(self, hidden: Arrays, public: Arrays, overlap: Overlap) -> float:
+        targets = list_numeric_targets(self.pipeline, self.goal, hidden)
+        return measure_leak(hidden, public, overlap.series, targets)
+
+
+@dataclass(frozen=True)
+class _Arrangement:
+    """Test rows in their final order. `objection` says why they can have no leaderboard, if they cannot."""
+
+    rows: Arrays
+    is_in_order: bool
+    note: str
+    warnings: Sequence[str] = ()
+    objection: str = ""
+
+
+def divide_rows(
+    pipeline: Pipeline,
+    rows: Rows,
+    evaluator: Mapping[str, Any],
+    options: Options,
+    *,
+    ordered: bool | None,
+    outputs: int,
+) -> Division:
+    """Set aside a leaderboard unless it would leak or cannot be scored, and warn of hidden targets in public rows."""
+    usual, newest = (
+        _Scoring(pipeline, parse_evaluator(encode_document({**evaluator, "format": version}), FLOAT32), outputs)
+        for version in (evaluator["format"], EVALUATOR_9)
+    )
+    is_older_network = EVALUATOR_4 in options.formats and EVALUATOR_9 not in options.formats
+    scoring = usual if is_older_network else newest
+    as_given = select_rows(rows.test, np.argsort(rows.positions))
+    overlap = find_overlap(as_given, pipeline.inputs, pipeline.targets)
+    if options.group:
+        note = f"taken as independent between groups by {options.group}. Only rows without a `group` can be `ordered`"
+        arranged = _Arrangement(rows.test, is_in_order=False, note=note)
+    else:
+        arranged = _arrange(scoring, rows.test, as_given, overlap.order, ordered=ordered)
+    division = _set_aside_leaderboard(scoring, rows, arranged, overlap, options)
+    leaks = _check_public_rows(scoring, rows, division.hidden, overlap)
+    # A smooth series follows from its own last values, which is no leak.
+    inputs = [name for name in pipeline.inputs if overlap.series is None or name != overlap.series.column]
+    leaks += check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
+    division = replace(division, public=_mix_training_rows(usual, rows, count_rows(division.hidden)))
+    return replace(
+        division,
+        has_rare_tags=usual.goal.target_count > 1 and not _is_scorable(usual, division),
+        notes={"test rows": arranged.note, **division.notes},
+        warnings=[*leaks, *arranged.warnings, *division.warnings],
+    )
+
+
+def _arrange(
+    scoring: _Scoring, shuffled: Arrays, as_given: Arrays, found: Order, *, ordered: bool | None
+) -> _Arrangement:
+    """Keep overlapping rows in order, so that the jackknife's blocks are about independent. Others may be sorted."""
+    if ordered:
+        if problem := scoring.find_problem(as_given):
+            raise Invalid(Reason.BAD_DATA, f"the test rows cannot be scored. {FEW_PERIODS.format(problem)}")
+        contradicts = found in (Order.NEWEST_FIRST, Order.SHUFFLED)
+        objection = f"`ordered=True` means oldest first, but the rows seem to be {found.value}" if contradicts else ""
+        warnings = [SHUFFLED] if found is Order.SHUFFLED else []
+        return _Arrangement(as_given, True, IN_ORDER.format("are declared as ordered"), warnings, objection)
+    if found is Order.INDEPENDENT:
+        return _Arrangement(shuffled, False, INDEPENDENT)
+    if found is Order.SHUFFLED or ordered is False:
+        return _Arrangement(shuffled, False, INDEPENDENT, [SHUFFLED])
+    oldest_first = as_given if found is Order.OLDEST_FIRST else select_rows(as_given, slice(None, None, -1))
+    if problem := scoring.find_problem(oldest_first):
+        warning = "The test rows overlap, but had to be shuffled, so luck can pass for a proven gain."
+        return _Arrangement(shuffled, False, INDEPENDENT, [f"{warning} {FEW_PERIODS.format(problem)}."])
+    return _Arrangement(oldest_first, True, IN_ORDER.format(f"overlap, with the {found.value}"))
+
+
+def _set_aside_leaderboard(
+    scoring: _Scoring, rows: Rows, arranged: _Arrangement, overlap: Overlap, options: Options
+) -> Division:
+    """Give the leaderboard the first rows, and leave out the next ones if they share targets with those."""
+    test, total = arranged.rows, count_rows(arranged.rows)
+    columns = RowScorer.of(scoring.goal).count_predictions(scoring.outputs)
+    count = count_leaderboard_rows(total, rows.groups, outputs=columns, minimums=options.minimums)
+    # Entrants compute the leaderboard's outputs themselves, so a graph that takes the labels cannot have one.
+    if scoring.pipeline.loss is not None or not count:
+        return Division(rows.public, test)
+    gap = count_gap_rows(test[scoring.pipeline.targets[0]], overlap.distance) if arranged.is_in_order else 0
+    shown, hidden = select_rows(test, slice(count)), select_rows(test, slice(count + gap, None))
+    if count_rows(hidden) < max(options.min_hidden_rows, total // 2):
+        objection = f"its targets would overlap those of {gap:,} hidden rows, which are too many to leave out"
+    else:
+        objection = arranged.objection or _find_objection(scoring, shown, hidden, overlap)
+    if objection:
+        note, warning = "none before the deadline; see the warning", f"There is no leaderboard, because {objection}."
+        return Division(rows.public, test, None, {"leaderboard": note}, [warning])
+    notes = {"gap": f"{gap:,} left out after the leaderboard's rows, whose targets they share"} if gap else {}
+    return Division(rows.public, hidden, shown, notes)
+
+
+def _find_objection(scoring: _Scoring, shown: Arrays, hidden: Arrays, overlap: Overlap) -> str:
+    """Return why these rows cannot be a leaderboard, or an empty text."""
+    if (share := scoring.measure_leak(hidden, shown, overlap)) >= MAX_LEADERBOARD_LEAK:
+        return f"its rows overlap the hidden ones, and would give away about {share:.0%} of their targets"
+    if problem := scoring.find_problem(shown, needs_blocks=False):
+        return f"on its rows, {problem}"
+    if problem := scoring.find_problem(hidden):
+        return f"without its rows, {problem}"
+    first, last = (rows[scoring.pipeline.targets[0]] for rows in (shown, hidden))
+    has_classes = scoring.goal.definition.is_classification and first[0].size == 1
+    if has_classes and is_sorted_by_label(np.append(first, last)) and len(lost := np.setdiff1d(first, last)):
+        return f"the rows are sorted by their label, and it would take all of the class {lost[0]:g}"
+    return ""
+
+
+def _check_public_rows(scoring: _Scoring, rows: Rows, hidden: Arrays, overlap: Overlap) -> list[str]:
+    sources = {"training and validation rows" if rows.validation_rows else "training rows": rows.public} | rows.released
+    shares = {name: scoring.measure_leak(hidden, public, overlap) for name, public in sources.items()}
+    return [
+        f"The {name} overlap the hidden ones, and give away about {share:.0%} of the hidden targets, so memorizing can "
+        "win. Split each series by time before you cut it into windows, and hide only the latest period."
+        for name, share in shares.items()
+        if share >= MAX_TRAINING_LEAK
+    ]
+
+
+def _is_scorable(scoring: _Scoring, division: Division) -> bool:
+    first = select_rows(division.public, slice(count_rows(division.hidden)))
+    if scoring.find_problem(first) or scoring.find_problem(division.hidden):
+        return False
+    return division.leaderboard is None or not scoring.find_problem(division.leaderboard, needs_blocks=False)
+
+
+def _mix_training_rows(scoring: _Scoring, rows: Rows, hidden_rows: int) -> Arrays:
+    """Shuffle the training rows if the metric is undefined on the first ones, which operators score too."""
+    if not scoring.find_problem(select_rows(rows.public, slice(hidden_rows))):
+        return rows.public
+    order = np.arange(count_rows(rows.public))
+    for part in np.split(order, [len(order) - rows.validation_rows]):
+        np.random.default_rng(0).shuffle(part)
+    return select_rows(rows.public, order)

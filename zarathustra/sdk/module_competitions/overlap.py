@@ -1,0 +1,217 @@
+"""Detects rows that overlap, such as sliding windows, and measures how many hidden targets other rows give away."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import Enum
+from math import ceil
+from typing import Final, NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from zarathustra.datasets.arrays import Arrays, count_rows
+from zarathustra.formats.preprocessing import Array
+from zarathustra.sdk.module_competitions.sequences import CHUNK_VALUES, NO_ROW, find_runs, find_successors
+
+SAMPLE_ROWS: Final = (64, 512)  # fewer if the rows are large
+MIN_STEPS, MAX_RUN = 4, 8
+SOME, MOST, NEARLY_ALL = 0.05, 0.5, 0.9  # shares of the rows
+MIN_LEAD: Final = 4  # a search must find this many times as much as its control, which measures chance
+MAX_FEATURES: Final = 512  # in a column that is searched for single values
+
+
+class Order(Enum):
+    INDEPENDENT = "independent"
+    OLDEST_FIRST = "oldest first"
+    NEWEST_FIRST = "newest first"
+    SHUFFLED = "shuffled"  # the rows overlap, but are in no order
+
+
+@dataclass(frozen=True)
+class Series:
+    """The column that holds windows, and its time axis. Lagged values are reversed: the latest comes first."""
+
+    column: str
+    axis: int
+    is_reversed: bool = False
+
+    def read(self, rows: Arrays) -> Array:
+        """Return the windows with their latest step last."""
+        values = rows[self.column]
+        return np.flip(values, self.axis) if self.is_reversed else _move_padding_to_front(values)
+
+
+@dataclass(frozen=True)
+class Overlap:
+    """How rows overlap. A row's successor is `distance` rows away, which is more than 1 if series are interleaved."""
+
+    order: Order
+    series: Series | None = None
+    distance: int = 1
+
+
+class _Links(NamedTuple):
+    """The share of the rows that have a successor in a series, a sample of those rows, and their successors."""
+
+    series: Series
+    share: float
+    earlier: Array
+    later: Array
+
+
+def find_overlap(rows: Arrays, inputs: Sequence[str], targets: Sequence[str]) -> Overlap:
+    """Return whether most rows are continued by another one, whose inputs begin with their end or hold their target."""
+    forecasts = [name for name in targets if rows[name].dtype.kind == "f"]  # they overlap even if inputs are normalized
+    series = None
+    if links := _find_links(rows, inputs) or _find_links(rows, forecasts):
+        series, share, earlier, later = links
+        is_forwards = _holds_targets(rows, inputs, targets, earlier, later)
+        if not is_forwards and _holds_targets(rows, inputs, targets, later, earlier):
+            series, earlier, later = replace(series, is_reversed=True), later, earlier
+        if share > MOST:
+            return Overlap(_find_direction(earlier, later), series, int(np.median(np.abs(later - earlier))))
+    upper = np.arange(count_rows(rows) - 1)
+    if _holds_targets(rows, inputs, targets, upper, upper + 1):
+        return Overlap(Order.OLDEST_FIRST, series)
+    is_newest_first = _holds_targets(rows, inputs, targets, upper + 1, upper)
+    return Overlap(Order.NEWEST_FIRST if is_newest_first else Order.INDEPENDENT, series)
+
+
+def _find_links(rows: Arrays, columns: Sequence[str]) -> _Links | None:
+    """Return the links along the axis on which most rows have a successor, unless they are as few as by chance."""
+    axes = [Series(name, axis) for name in columns for axis in range(1, rows[name].ndim)]
+    found = [_link_rows(series, rows) for series in axes if rows[series.column].shape[series.axis] >= MIN_STEPS]
+    return max((links for links in found if links.share >= SOME), key=lambda links: links.share, default=None)
+
+
+def _link_rows(series: Series, rows: Arrays) -> _Links:
+    windows = series.read(rows)
+    # A recommender repeats one history for each candidate item.
+    is_new = (windows[1:] != windows[:-1]).reshape(len(windows) - 1, -1).any(axis=1)
+    firsts = np.flatnonzero(np.append(True, is_new))
+    distinct = windows if is_new.all() else windows[firsts]
+    sample = _sample_rows(distinct)
+    successors = find_successors(distinct, sample, distinct, series.axis)
+    is_linked = successors != NO_ROW
+    return _Links(series, float(is_linked.mean()), firsts[sample[is_linked]], firsts[successors[is_linked]])
+
+
+def _find_direction(earlier: Array, later: Array) -> Order:
+    if np.mean(later > earlier) >= NEARLY_ALL:
+        return Order.OLDEST_FIRST
+    return Order.NEWEST_FIRST if np.mean(later < earlier) >= NEARLY_ALL else Order.SHUFFLED
+
+
+def _move_padding_to_front(values: Array) -> Array:
+    """Return sequences of ids that are padded at their end as if they were padded at their start."""
+    if values.ndim != 2 or values.dtype.kind == "f":
+        return values
+    is_padding = values == _find_mode(values[:, -1])
+    if (is_padding[:, :-1] & ~is_padding[:, 1:]).any():
+        return values
+    moved = np.empty_like(values)
+    moved[is_padding[:, ::-1]], moved[~is_padding[:, ::-1]] = values[is_padding], values[~is_padding]
+    return moved
+
+
+def _holds_targets(rows: Arrays, inputs: Sequence[str], targets: Sequence[str], earlier: Array, later: Array) -> bool:
+    """Return whether most later rows have the earlier row's first target value at one position of their inputs."""
+    return any(
+        _find_copy(rows[target], rows[name], earlier, later) is not None for target in targets for name in inputs
+    )
+
+
+def _find_copy(source: Array, column: Array, rows: Array, partners: Array) -> int | None:
+    """Return the flat position in `column` at which most partners have the first value of their row in `source`.
+
+    A match counts only as far as the row itself lacks the value there, which rules out chance and constants.
+    """
+    values = _get_first_values(source)[rows]
+    unusual = np.flatnonzero(values != _find_mode(values))
+    if len(unusual) < SAMPLE_ROWS[0] or len(np.unique(values)) < MIN_STEPS:
+        return None
+    pairs = np.random.default_rng(0).permutation(unusual)[: _count_samples(column)]
+    in_partner, in_row = (
+        np.mean(column[chosen[pairs]].reshape(len(pairs), -1) == values[pairs, None], axis=0)
+        for chosen in (partners, rows)
+    )
+    leads = in_partner - in_row
+    return int(leads.argmax()) if leads.max() > MOST else None
+
+
+def count_gap_rows(target: Array, distance: int) -> int:
+    """Return how many of the next rows share a part of a row's target, as forecasts do. The oldest row is first."""
+    earlier = np.arange(len(target) - distance)
+    position = _find_copy(target, target, earlier + distance, earlier)
+    if position is None:
+        return 0
+    shifts = np.unravel_index(position, target.shape[1:])
+    axis = int(np.argmax(shifts))
+    horizon, stride = target.shape[1 + axis], int(shifts[axis])
+    return distance * (ceil(horizon / stride) - 1)
+
+
+def measure_leak(hidden: Arrays, public: Arrays, series: Series | None, numeric_targets: Sequence[str]) -> float:
+    """Estimate the share of the hidden rows whose target occurs in the public rows, or whose series goes on there.
+
+    The targets must be numbers, because classes and tokens recur anyway.
+    """
+    shares = [0.0] if series is None else [_measure_continued(series, hidden, public)]
+    for name in numeric_targets:
+        if max(hidden[name].shape[1:], default=1) >= MIN_STEPS:
+            shares.append(_measure_runs(hidden[name], public))
+        elif name in public:
+            shares.append(_measure_values(hidden[name], public[name], public))
+    return max(shares)
+
+
+def _measure_continued(series: Series, hidden: Arrays, public: Arrays) -> float:
+    windows = series.read(hidden)
+    if series.column not in public or public[series.column].shape[1:] != windows.shape[1:]:
+        return 0.0
+    return float(np.mean(find_successors(windows, _sample_rows(windows), series.read(public), series.axis) != NO_ROW))
+
+
+def _measure_runs(target: Array, public: Arrays) -> float:
+    """Search for a random run of values from each target. The same runs in reverse are the control."""
+    sample = target[_sample_rows(target)]
+    if len({row.tobytes() for row in sample}) < MOST * len(sample):  # such as one embedding for each class
+        return 0.0
+    axis = 1 + int(np.argmax(target.shape[1:]))
+    windows = sliding_window_view(sample, min(target.shape[axis], MAX_RUN), axis)
+    starts = np.random.default_rng(0).integers(windows.shape[1:-1], size=(len(sample), target.ndim - 1))
+    runs = windows[np.arange(len(sample)), *starts.T]
+    is_varied = np.array([len(np.unique(run)) >= MIN_STEPS for run in runs])
+    is_found = find_runs(np.vstack([runs, runs[:, ::-1]]), public.values()).reshape(2, -1)
+    found, by_chance = np.mean(is_found & is_varied, axis=1).tolist()
+    return _unless_chance(found, by_chance)
+
+
+def _measure_values(target: Array, public_target: Array, public: Arrays) -> float:
+    """Search each public feature, such as a lagged value, for single targets. The public targets are the control."""
+    values = _get_first_values(target)
+    by_chance = float(np.isin(values, _get_first_values(public_target)).mean())
+    tables = [column.reshape(len(column), -1) for column in public.values() if column[0].size <= MAX_FEATURES]
+    found = max(float(np.isin(values, feature).mean()) for table in tables for feature in table.T)
+    return _unless_chance(found, by_chance)
+
+
+def _unless_chance(found: float, by_chance: float) -> float:
+    return found if found > MIN_LEAD * by_chance else 0.0
+
+
+def _sample_rows(column: Array) -> Array:
+    return np.random.default_rng(0).permutation(len(column))[: _count_samples(column)]
+
+
+def _count_samples(column: Array) -> int:
+    return int(np.clip(CHUNK_VALUES // column[0].size, *SAMPLE_ROWS))
+
+
+def _get_first_values(column: Array) -> Array:
+    return column.reshape(len(column), -1)[:, 0]
+
+
+def _find_mode(values: Array) -> Array:
+    distinct, counts = np.unique(values, return_counts=True)
+    return np.asarray(distinct[counts.argmax()])

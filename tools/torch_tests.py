@@ -16,7 +16,7 @@ from typing import Final
 from tools.imports import find_loaded_packages
 from tools.paths import ROOT
 
-MARKER: Final = re.compile(r"^pytestmark = .*\bpytest\.mark\.torch\b", re.MULTILINE)
+MARKER: Final = re.compile(r"^(pytestmark = .*| +)pytest\.mark\.torch\b", re.MULTILINE)  # a list may be wrapped
 OPTIONAL_IMPORT: Final = re.compile(r'\bimportorskip\("(\w+)')  # would silently skip its test if the package is hidden
 HIDING_FOLDER: Final = ROOT / "tools" / "hiding"
 

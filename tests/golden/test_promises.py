@@ -8,6 +8,8 @@ from tests.kit.paths import GOLDEN, ROOT
 from tools.pages.settings import SERVICES
 from tools.promises import Promises, load_promises, read_promises
 
+pytestmark = pytest.mark.torch  # the public API includes modules that import it
+
 SNAPSHOTS = sorted(path.stem for path in (GOLDEN / "promises").glob("*.json"))
 
 

@@ -18,7 +18,8 @@ from zarathustra.compat.modules import MOVED
 from zarathustra.compat.names import RENAMED, RENAMED_ARGUMENTS, RENAMED_METHODS
 from zarathustra.formats.work import Effort
 
-pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated. use :DeprecationWarning")
+# Some of the moved modules import torch.
+pytestmark = [pytest.mark.torch, pytest.mark.filterwarnings("ignore:.* is deprecated. use :DeprecationWarning")]
 
 OLD_PROGRAM = """\
 import importlib

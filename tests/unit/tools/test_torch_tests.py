@@ -30,6 +30,7 @@ IMPORT_OR_SKIP = "importorskip"  # spelled out in a call, it would move this fil
         ("from ours.trees.plain import grow", True),
         (f'pl = pytest.{IMPORT_OR_SKIP}("polars")', True),
         ("pytestmark = [pytest.mark.slow, pytest.mark.torch]", True),
+        ("pytestmark = [\n    pytest.mark.slow,\n    pytest.mark.torch,\n]", True),
         ("import numpy\nimport torchless\nfrom ours import torch", False),
         ("from ours import cycle, lazy, template", False),
     ],

@@ -72,11 +72,12 @@ def find_task(spec: ProjectSpec) -> ModuleTask | None:
 
 
 def read_inputs(
-    architecture: Architecture, data: Any, keep: Sequence[str]
+    architecture: Architecture, data: Any, keep: Sequence[str], targets: Sequence[str] = ()
 ) -> tuple[dict[str, Array], dict[str, list[str]]]:
     """Return the graph's inputs, and the columns in `keep` as text. Raises Invalid if a column does not fit."""
-    rows = read_array_set(data, "new").arrays
     shapes = dict.fromkeys(keep, (1,)) | {item.id: item.shape for item in architecture.inputs}
+    unused = [name for name in targets if name not in shapes]  # labels may be missing
+    rows = read_array_set(data, "new", dropped=unused).arrays
     for name, shape in shapes.items():
         if name not in rows:
             raise Invalid(Reason.BAD_DATA, f"the data have no numeric column {name!r}, only {', '.join(rows)}")

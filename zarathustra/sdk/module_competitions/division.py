@@ -45,7 +45,8 @@ SHUFFLED: Final = (
 class Division:
     """The rows of the three files. `leaderboard` is None if there is none.
 
-    `has_rare_tags` means that only `evaluator/9` defines the metric on them.
+    `has_rare_tags` means that only `evaluator/9` defines the metric on them. The first `spare_rows` hidden rows were
+    meant for a leaderboard that was dropped.
     """
 
     public: Arrays
@@ -54,6 +55,7 @@ class Division:
     notes: Mapping[str, str] = field(default_factory=dict)
     warnings: Sequence[str] = ()
     has_rare_tags: bool = False
+    spare_rows: int = 0
 
 
 @dataclass(frozen=True)
@@ -165,7 +167,7 @@ def _set_aside_leaderboard(
         objection = arranged.objection or _find_objection(scoring, shown, hidden, overlap)
     if objection:
         note, warning = "none before the deadline; see the warning", f"There is no leaderboard, because {objection}."
-        return Division(rows.public, test, None, {"leaderboard": note}, [warning])
+        return Division(rows.public, test, None, {"leaderboard": note}, [warning], spare_rows=count)
     notes = {"gap": f"{gap:,} left out after the leaderboard's rows, whose targets they share"} if gap else {}
     return Division(rows.public, hidden, shown, notes)
 

@@ -147,7 +147,7 @@ def count_gap_rows(target: Array, distance: int) -> int:
         return 0
     shifts = np.unravel_index(position, target.shape[1:])
     axis = int(np.argmax(shifts))
-    horizon, stride = target.shape[1 + axis], int(shifts[axis])
+    horizon, stride = int(target.shape[1 + axis]), int(shifts[axis])
     return distance * (ceil(horizon / stride) - 1)
 
 

@@ -87,7 +87,7 @@ def check_revealing_inputs(
 
 def _to_columns(parts: Sequence[Arrays], names: Sequence[str], max_size: int) -> Arrays:
     """Return the small arrays as a table's columns, with names such as `x[3]`."""
-    columns = {}
+    columns: Arrays = {}
     for name in names:
         first = parts[0][name]
         if first.ndim <= 2 and first[0].size <= max_size:

@@ -149,7 +149,7 @@ own, use these calls in the folder:
 
 | call | result |
 | --- | --- |
-| `zarathustra.ModuleRows(".")` | the training and validation rows as tensors, and the metric |
+| `zarathustra.ModuleRows(".")` | the training and validation rows as tensors, the metric, and its `ignore_index` |
 | `zarathustra.load_module(".")` | the baseline as an equivalent trainable module, without any of the host's code |
 | `zarathustra.load_champion(module, ".")` | loads the baseline into an instance of the host's class |
 

@@ -12,6 +12,8 @@ from tests.kit.chain.competition import PRIZE_TERMS, Contest
 from tests.kit.module_competitions import Classifier, build_rows, create, cross_entropy
 from tests.kit.portal.live import open_live_site
 from tests.kit.relayer import register_all, run_relayer, win_prize
+from tests.kit.scoring.positions import TAGS
+from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.sdk.hub_export.folder import fetch_hub_files
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.publishing.folders import load_project
@@ -70,3 +72,27 @@ async def test_winner_on_a_base_larger_than_any_data_set_predicts_and_gets_a_car
     for text in ("`org/words`", "red, green, &#60;b", "a hidden test set of 750 rows"):
         assert text in files["README.md"].decode()
     assert list(predictor.predict({"x": np.eye(3, 6)}).values) == CLASSES
+
+
+async def test_tagger_is_ranked_by_its_classes_and_its_pages_and_card_name_the_metric(prepared, tmp_path):
+    tokens = np.random.default_rng(0).integers(0, 30, (1_000, 6))
+    labels, better = np.where(tokens < 25, tokens % 5, -100), save({"weight": torch.eye(5).repeat(6, 1)})
+    torch.manual_seed(0)
+    options = {"module": torch.nn.Embedding(30, 5), "metric": "entity-f1", "classes": TAGS}
+    draft = create(tmp_path / "tags", data=(tokens[:100], labels[:100]), test=(tokens[100:], labels[100:]), **options)
+    files, market = draft.artefacts, prepared.market
+    contest = await replace(prepared, artefacts=files, test_set=draft.test_set).publish(PRIZE_TERMS)
+
+    async with open_live_site(tmp_path, market.rpc, market.deployment, market.artefacts) as site:
+        await site.wait_for("/projects/1/data", "B-PER")
+        await site.wait_for("/projects/1", "<strong>entity F1</strong>")
+        assert "the label -100 is skipped" in (await site.ask("/projects/1/data"))[2].decode()
+    async with run_relayer(contest) as running:
+        await running.client.put_labels(1, draft.leaderboard_labels)
+        [entrant] = await register_all(running, contest, [better])
+        upload = predict_rows(files.spec, better, files.leaderboard, rows=225, base=files.base)
+        assert (await entrant.account.put_predictions(1, upload, entrant.commitment)).score == 1_000_000
+        await win_prize(running, contest, entrant)
+
+    exported, _ = await fetch_hub_files(contest.reader, 1)
+    assert "**entity F1 1.000**" in exported["README.md"].decode()

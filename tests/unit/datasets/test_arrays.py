@@ -51,6 +51,7 @@ def test_only_columns_that_change_between_reads_count_as_random():
             return X[row][:: -1 if random.random() < 0.1 else 1], TARGET[row]
 
     assert find_random_columns(Flipping(TARGET), ["x", "target"]) == ["x"]
+    assert find_random_columns([{"tags": [1, None, np.nan]}], ["tags"]) == []
     assert find_random_columns(list(zip(X, TARGET, strict=True)), ["x", "target"]) == []
 
 

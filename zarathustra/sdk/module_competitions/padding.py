@@ -1,6 +1,7 @@
 """Tests that padding all rows to the longest one leaves the baseline's score as it is in the owner's own batches."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from math import ceil, sqrt
 from typing import Any, Final
 
@@ -11,7 +12,9 @@ from torch import Tensor, nn
 from zarathustra.converters.modules.state import copy_for_evaluation
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.datasets.arrays import count_rows
 from zarathustra.formats.metrics import Metric, get_metric
+from zarathustra.formats.metrics.positions import Positions
 from zarathustra.sdk.module_competitions.collating import list_rows
 from zarathustra.sdk.module_competitions.loaders import split_evenly
 from zarathustra.sdk.module_competitions.options import ModuleOptions
@@ -30,13 +33,62 @@ REMEDY: Final = (
 )
 
 
-def check_padding(pipeline: Pipeline, own: ModuleOptions, metric_name: str | None) -> list[str]:
+@dataclass(frozen=True)
+class _RowLoss:
+    """Each row's mean loss. It stands in for a metric, because many metrics have no value for a single row."""
+
+    pipeline: Pipeline
+    metric: Metric | None  # None with the owner's own loss
+    layout: Positions | None
+    ignore_index: int | None
+
+    def compute(self, module: nn.Module, columns: Mapping[str, Any]) -> Tensor:
+        pipeline, losses = self.pipeline, []
+        batch = pipeline.to_batch({name: columns[name] for name in (*pipeline.inputs, *pipeline.targets)})
+        for numbers in split_evenly(range(count_rows(batch)), BATCH_ROWS):
+            part = {
+                name: values[[*numbers, numbers[0]]] for name, values in batch.items()
+            }  # `squeeze` mistakes one row
+            outputs = pipeline.run(module, part).detach().double()
+            losses.append(self._compare(outputs, part[pipeline.targets[0]].reshape(len(outputs), -1))[:-1])
+        return torch.cat(losses)
+
+    def _compare(self, outputs: Tensor, targets: Tensor) -> Tensor:
+        if self.metric is None:
+            return outputs
+        if outputs.numel() % targets.numel() or (self.metric.is_regression and outputs.numel() > targets.numel()):
+            raise Invalid(Reason.BAD_SHAPE, "the outputs do not match the targets")
+        if self.metric.is_regression:
+            return (outputs.reshape(targets.shape) - targets).abs().nanmean(dim=1)
+        logits = self._put_classes_first(outputs, *targets.shape)
+        is_labelled = (targets >= 0) & (targets < logits.shape[1])
+        if self.ignore_index is not None:
+            is_labelled &= targets != self.ignore_index
+        labels = torch.where(is_labelled, targets, 0).long()
+        if self.metric.uses_top_class:
+            losses = (logits.argmax(dim=1) != labels).double()
+        else:
+            losses = nn.functional.cross_entropy(logits, labels, reduction="none")
+        return torch.where(is_labelled, losses, torch.nan).nanmean(dim=1)
+
+    def _put_classes_first(self, outputs: Tensor, rows: int, positions: int) -> Tensor:
+        """Return logits as rows × classes × positions. A single logit is that of the second of two classes."""
+        if self.layout and self.layout.is_class_axis_first:
+            logits = outputs.reshape(rows, -1, positions)
+        else:
+            logits = outputs.reshape(rows, positions, -1).transpose(1, 2)
+        return logits if logits.shape[1] > 1 else torch.cat([torch.zeros_like(logits), logits], dim=1)
+
+
+def check_padding(
+    pipeline: Pipeline, own: ModuleOptions, metric_name: str | None, layout: Positions | None = None
+) -> list[str]:
     """Raise Invalid(BAD_DATA) if padding clearly changes the test rows' loss, and warn of a small change."""
     if not isinstance(own.test, CollatedRows):
         return []
-    metric = None if pipeline.loss else get_metric(str(metric_name))
+    metric = None if pipeline.loss is not None else get_metric(str(metric_name))
     try:
-        in_batches, padded = _compute_both_losses(pipeline, own.test, metric)
+        in_batches, padded = _compute_both_losses(own.test, _RowLoss(pipeline, metric, layout, own.ignore_index))
     except Invalid:  # the module takes only full rows, or it has a fault that the scoring reports
         return []
     changes = padded - in_batches
@@ -53,8 +105,9 @@ def check_padding(pipeline: Pipeline, own: ModuleOptions, metric_name: str | Non
     return [f"Operators need rows of one shape, and {finding}."] if share > NOTABLE_CHANGE else []
 
 
-def _compute_both_losses(pipeline: Pipeline, source: CollatedRows, metric: Metric | None) -> tuple[Tensor, Tensor]:
+def _compute_both_losses(source: CollatedRows, loss: _RowLoss) -> tuple[Tensor, Tensor]:
     """Return some rows' losses in the owner's batches, and with full padding. Rows without a label are left out."""
+    pipeline = loss.pipeline
     module = copy_for_evaluation(pipeline.module).requires_grad_(False)
     pairs = [torch.empty(0, 2, dtype=torch.float64)]
     for numbers in source.batches[:: ceil(len(source) / COMPARED_ROWS)]:  # the rows may be sorted
@@ -62,45 +115,13 @@ def _compute_both_losses(pipeline: Pipeline, source: CollatedRows, metric: Metri
         in_batch = source.pad_like(rows, list_rows(source.collator.find_longest(rows, {})))
         padded = source.pad_like(rows, source.longest)
         if any(np.shape(in_batch[name]) != np.shape(padded[name]) for name in (*pipeline.inputs, *pipeline.targets)):
-            pairs.append(torch.stack([_compute_losses(pipeline, module, one, metric) for one in (in_batch, padded)], 1))
+            pairs.append(torch.stack([loss.compute(module, in_batch), loss.compute(module, padded)], dim=1))
     losses = torch.cat(pairs)
     in_batches, with_padding = losses[losses.isfinite().all(dim=1)].T
     return in_batches, with_padding
-
-
-def _compute_losses(pipeline: Pipeline, module: nn.Module, columns: Mapping[str, Any], metric: Metric | None) -> Tensor:
-    batch = pipeline.to_batch({name: columns[name] for name in (*pipeline.inputs, *pipeline.targets)})
-    losses = []
-    for numbers in split_evenly(range(len(batch[pipeline.inputs[0]])), BATCH_ROWS):
-        part = {name: values[[*numbers, numbers[0]]] for name, values in batch.items()}  # `squeeze` mistakes one row
-        outputs = pipeline.run(module, part).detach().double()
-        losses.append((outputs if metric is None else _compare(outputs, part[pipeline.targets[0]], metric))[:-1])
-    return torch.cat(losses)
 
 
 def _name_loss(metric: Metric) -> str:
     if metric.is_regression:
         return "absolute error"
     return "error rate" if metric.uses_top_class else "log loss"
-
-
-def _compare(outputs: Tensor, targets: Tensor, metric: Metric) -> Tensor:
-    """Return each row's mean loss, which stands in for the metric: many metrics have no value for a single row."""
-    rows, values = len(targets), targets.reshape(len(targets), -1)
-    if outputs.numel() % targets.numel() or (metric.is_regression and outputs.numel() > targets.numel()):
-        raise Invalid(Reason.BAD_SHAPE, "the outputs do not match the targets")
-    if metric.is_regression:
-        return (outputs.reshape(rows, -1) - values).abs().mean(dim=1)
-    has_classes_last = outputs.shape[:-1] == targets.shape
-    if has_classes_last and outputs.ndim > 2 and outputs[:, 0].shape == targets.shape:
-        return torch.full((rows,), torch.nan, dtype=outputs.dtype)  # the classes could be on either axis
-    logits = (outputs if has_classes_last else outputs.movedim(min(1, outputs.ndim - 1), -1)).reshape(*values.shape, -1)
-    if logits.shape[-1] == 1:  # two classes share one logit
-        logits = torch.cat([torch.zeros_like(logits), logits], dim=-1)
-    is_labelled = (values >= 0) & (values < logits.shape[-1])
-    labels = torch.where(is_labelled, values, 0).long()
-    if metric.uses_top_class:
-        losses = (logits.argmax(dim=-1) != labels).double()
-    else:
-        losses = nn.functional.cross_entropy(logits.transpose(1, 2), labels, reduction="none")
-    return torch.where(is_labelled, losses, 0).sum(dim=1) / is_labelled.sum(dim=1)

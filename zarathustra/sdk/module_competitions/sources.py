@@ -152,7 +152,7 @@ def _list_withheld(columns: Mapping[str, Any], own: ModuleOptions, options: Opti
 
 def _find_parameters(own: ModuleOptions, columns: Mapping[str, Any]) -> set[str]:
     """Return the columns that are parameters of `call`, or of the module's `forward` if `call` may pass them on."""
-    module = own.module.module if isinstance(own.module, nn.DataParallel) else own.module
+    module: Any = own.module.module if isinstance(own.module, nn.DataParallel) else own.module
     module = getattr(module, COMPILED, module)
     parameters = inspect.signature(apply_call(module, own.call).forward).parameters
     taken = columns.keys() & parameters.keys()

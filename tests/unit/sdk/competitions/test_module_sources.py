@@ -1,5 +1,6 @@
 """Rows from DataLoaders and collate functions: which ones are read, how they are padded, and what is refused."""
 
+from dataclasses import replace
 from itertools import cycle
 from types import SimpleNamespace
 
@@ -16,6 +17,7 @@ from tests.kit.module_competitions import Classifier, build_rows, create
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import read_array_set
 from zarathustra.drafting.options import Options
+from zarathustra.formats.metrics.positions import Positions
 from zarathustra.sdk.module_competitions.mistakes import check_first_batch
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.padding import check_padding
@@ -231,20 +233,19 @@ def test_padding_that_changes_the_score_is_refused(tmp_path, metric, subject):
         create(tmp_path / "p", **options, module=MeanToken(is_masked=False))
 
 
-@pytest.mark.parametrize(("padded_label", "is_refused"), [(-100, False), (1, True)])
-def test_padded_labels_must_not_count(padded_label, is_refused):
+@pytest.mark.parametrize("is_class_axis_first", [False, True])
+def test_padded_labels_must_not_count(is_class_axis_first):
     def collate(rows):
         x, _ = to_tuple(rows)
-        return x, torch.where(x == PAD, padded_label, x % 2)
+        return x, torch.where(x == PAD, 2, x % 2)
 
-    tagger = nn.Embedding.from_pretrained(torch.eye(2).repeat(5, 1))
+    tagger = nn.Embedding.from_pretrained(torch.eye(2, 3).repeat(5, 1))
     train, _, own, options = read(TRAIN, TEST[-100:], collate, tagger)
-    pipeline = build_pipeline(own, train, options)
-    if is_refused:
-        with pytest.raises(Invalid, match="give padded labels the value -100"):
-            check_padding(pipeline, own, "accuracy")
-    else:
-        assert check_padding(pipeline, own, "log-loss") == []
+    own = replace(own, call=lambda model, x: model(x).movedim(2, 1 if is_class_axis_first else 2))
+    pipeline, layout = build_pipeline(own, train, options), Positions(3, is_class_axis_first)
+    with pytest.raises(Invalid, match="give padded labels the value -100"):
+        check_padding(pipeline, own, "accuracy", layout)
+    assert check_padding(pipeline, replace(own, ignore_index=2), "log-loss", layout) == []
 
 
 @pytest.mark.parametrize(("cost", "warnings"), [(0.0001, 0), (0.0005, 1)])

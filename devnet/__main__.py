@@ -1,7 +1,7 @@
 """Run a local network.
 
-`demo` takes two projects from publication to payout, `up` keeps a network running, `fund` sends test ETH to an address,
-and `chaos` injects failures into every service.
+`demo` takes three projects from publication to payout, `up` keeps a network running, `fund` sends test ETH to an
+address, and `chaos` injects failures into every service.
 """
 
 import argparse
@@ -115,23 +115,25 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
     """Run the demo and print its summary."""
     progress = Progress(console)
     specs = partial(build_specs, misbehaviour=MISBEHAVIOUR)
+    skips_time = chain_name == "anvil"  # geth's clock cannot be moved
     (work := directory / "work").mkdir()
-    planning = asyncio.create_task(prepare(work))  # trains while the network starts
+    planning = asyncio.create_task(prepare(work))  # the longest step, so it runs while the network starts
     async with (
         sample_memory() as peak,
         run_devnet(
             directory,
             progress,
             chain_name=chain_name,
-            period_s=choose_period(),
+            period_s=choose_period(skips_time=skips_time),
             choose_specs=specs,
             site_count=SITES,
             has_relayer=True,
+            beside=planning,
         ) as devnet,
     ):
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")
-        outcomes = await run_demo(devnet, progress, planning)
+        outcomes = await run_demo(devnet, progress, planning, skips_time=skips_time)
     write_summary(outcomes, progress, devnet, peak)
     print_closing(console, outcomes, progress, devnet, peak)
     remove_data(directory)

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from ctypes.util import find_library
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -30,6 +31,7 @@ from devnet.diamonds import (
     PROJECT_FOLDER,
     locate_model,
 )
+from devnet.parts.anvil import skip_time
 from devnet.running.children import run_python
 from devnet.running.progress import Progress
 from zarathustra.chain.calls import fetch_head
@@ -59,16 +61,18 @@ from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.prize_and_bond import GuaranteedPrize, find_prize
 from zarathustra.sdk.publishing.folders import LocalProject, load_project
 from zarathustra.sdk.publishing.owner import publish_project
-from zarathustra.sdk.submissions.retrying import log_notice
+from zarathustra.sdk.submissions.retrying import log_notice, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.unixfs import compute_cid
 
-PERIOD_SECONDS: Final = 20  # on an idle machine
+PERIOD_SECONDS: Final = 30  # on an idle machine
+SKIPPED_PERIOD_SECONDS: Final = 900  # longer than the demo may take, so that only a skip ends a period
 REFUND_SECONDS: Final = 60  # usually a block or two
 WALLET: Final = Address(b"\x77" * 20)
 MAX_SLOWDOWN: Final = 3
+BEFORE_CLAIM: Final = (Stage.UNREGISTERED, Stage.REGISTERED, Stage.CLAIMABLE)
 FALSE_GAIN: Final = Micro(700_000)  # nearly all of the baseline's loss
 
 
@@ -108,11 +112,14 @@ class Results:
     expectations: Mapping[str, bool]
 
 
-def choose_period() -> int:
-    """Return how many seconds each phase of the demo's competition lasts. A busy machine gets longer phases.
+def choose_period(*, skips_time: bool = False) -> int:
+    """Return how many seconds each phase of the demo's competition lasts on the chain's clock.
 
-    The phases are registration, claiming the prize, and each claimant's turn to reveal its model.
+    The phases are registration, claiming the prize, and each claimant's turn to reveal its model. If the demo has to
+    wait for their ends, they are short, but longer on a busy machine.
     """
+    if skips_time:
+        return SKIPPED_PERIOD_SECONDS
     slowdown = os.getloadavg()[0] / len(os.sched_getaffinity(0))
     return round(PERIOD_SECONDS * min(max(slowdown, 1), MAX_SLOWDOWN))
 
@@ -137,18 +144,25 @@ def _provide_openmp(work: Path) -> dict[str, str]:
 
 
 async def hold_competition(
-    plan: Plan, owner: Client, entrants: Sequence[Client], progress: Progress, *, stores: Sequence[str] = ()
+    plan: Plan,
+    owner: Client,
+    entrants: Sequence[Client],
+    progress: Progress,
+    *,
+    stores: Sequence[str] = (),
+    skips_time: bool = False,
 ) -> Results:
     """Run the competition from publishing to the owner's predictions. `entrants` has a client for each of ENTRANTS.
 
-    `stores` are the URLs of the operators' content stores, which must never receive a losing model.
+    `stores` are the URLs of the operators' content stores, which must never receive a losing model. With `skips_time`,
+    anvil's clock jumps to the end of a phase once everybody has acted in it.
     """
     reader, project = owner.reader, plan.project
     clients = dict(zip(ENTRANTS, entrants, strict=True))
     paying = [name for name in ENTRANTS if name != LIGHTGBM]
     tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
     with progress.step("Competition: the host offers a prize for grading the cut of diamonds"):
-        terms = await _choose_terms(reader, project.terms)
+        terms = await _choose_terms(reader, project.terms, choose_period(skips_time=skips_time))
         project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
     rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
     progress.say(f"project {project_id}: {rows} {CREDIT}")
@@ -161,17 +175,20 @@ async def hold_competition(
             *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in paying),
         )
         await wait_for_project_open(reader, project_id)
+        await _wait_while(reader, absent, Stage.UNREGISTERED)
+        if skips_time:
+            await skip_time(reader.rpc, terms.deadline)
         await wait_for_time(reader, terms.deadline)
+    if skips_time:
+        progress.say("the demo moves the chain's clock forward instead of waiting for deadlines")
     with progress.step("Competition: the host cannot cancel, and releases the test set; operators check it"):
         is_binding = await _is_cancellation_refused(owner, project_id)
         await release_test_set(owner, project_id, project.test_set, wait=True)
     with progress.step("Competition: entrants and the relayer claim, and operators verify the best claims"):
         await clients[CHEAT].holdout.claim(project_id, cheat.commitment, FALSE_GAIN, value=terms.bond)
-        positions = await asyncio.gather(
-            *(Entrant(clients[name], tickets[name], project_id).resume(until_final=True) for name in paying)
-        )
+        claimants = {name: Entrant(clients[name], tickets[name], project_id) for name in paying}
+        stages = await _claim_and_reveal(reader, claimants, absent, skips_time=skips_time)
     with progress.step("Competition: the prize reaches the absent winner's wallet; the host predicts new rows"):
-        stages = {name: position.stage for name, position in zip(paying, positions, strict=True)}
         stages[LIGHTGBM], reward = await wait_for_prize(reader, absent)
         standings = await _fetch_standings(stores or [reader.network.ipfs_api_url], plan, stages)
         accuracies = await _measure_accuracies(reader, project_id, plan)
@@ -182,9 +199,9 @@ async def hold_competition(
     return replace(results, expectations=expectations)
 
 
-async def _choose_terms(reader: Reader, terms: Terms) -> Terms:
+async def _choose_terms(reader: Reader, terms: Terms, period_s: int) -> Terms:
     """Return the terms that `project init` wrote, with the periods shortened for the demo."""
-    deadline = (await fetch_head(reader.rpc)).timestamp_s + choose_period()
+    deadline = (await fetch_head(reader.rpc)).timestamp_s + period_s
     return replace(terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
 
 
@@ -192,6 +209,26 @@ async def leave_entry(client: Client, tickets: TicketFolder, project_id: Project
     """Enter as `submission submit --pay-to WALLET` does."""
     options = EntryOptions().encrypt_for(WALLET)
     return (await enter_competition(client, tickets, project_id, model, options, log_notice)).ticket
+
+
+async def _claim_and_reveal(
+    reader: Reader, entrants: Mapping[str, Entrant], absent: Ticket, *, skips_time: bool
+) -> dict[str, Stage]:
+    """Take the paying entrants through the claims and their turns, and return their final stages."""
+    claimed = await asyncio.gather(*(retry(partial(entrant.resume, seconds=0)) for entrant in entrants.values()))
+    stages = {name: position.stage for name, position in zip(entrants, claimed, strict=True)}
+    if skips_time:
+        await _wait_while(reader, absent, *BEFORE_CLAIM)
+        await skip_time(reader.rpc, claimed[0].competition.claims_until)
+    waiting = [name for name, stage in stages.items() if not stage.is_final]
+    ended = await asyncio.gather(*(entrants[name].resume(until_final=True) for name in waiting))
+    return stages | {name: position.stage for name, position in zip(waiting, ended, strict=True)}
+
+
+async def _wait_while(reader: Reader, ticket: Ticket, *stages: Stage) -> None:
+    """Wait until the chain shows an entry in none of these stages."""
+    while (await retry(lambda: fetch_position(reader, [ticket]))).stage in stages:
+        await asyncio.sleep(POLL_SECONDS)
 
 
 async def wait_for_prize(reader: Reader, ticket: Ticket) -> tuple[Stage, Wei]:

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Awaitable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from pathlib import Path
 
@@ -45,6 +45,7 @@ from zarathustra.sdk.submissions import contributor as sdk_contributor
 SETTLE_SECONDS = 180.0  # a generous time limit, after which the demo fails
 COMPETITION_SECONDS = 2 * SETTLE_SECONDS
 MARKET_SECONDS = 3 * SETTLE_SECONDS
+ATTEMPT_BLOCKS = 60  # operators score all three projects at once, and a rejection ends an attempt early
 LYING_ATTESTER = 3
 IMPROVED, WORSE, COPY = (SubmissionIndex(index) for index in (1, 2, 3))
 MISBEHAVIOUR = Misbehaviour(lying_performers_submission=WORSE, lying_attester=LYING_ATTESTER)
@@ -103,8 +104,10 @@ class Outcomes:
         self.expectations.append(Expectation(text, is_met))
 
 
-async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]) -> Outcomes:
-    """Run all steps of the demo once. `planning` yields the competition's project and models."""
+async def run_demo(
+    devnet: Devnet, progress: Progress, planning: Awaitable[Plan], *, skips_time: bool = False
+) -> Outcomes:
+    """Run the three projects side by side. `planning` yields the competition's project and models."""
     work = devnet.directory / "work"
     artefacts = load_artefacts()
     trained, worse = work / "trained.safetensors", work / "worse.safetensors"
@@ -121,12 +124,15 @@ async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]
 
         async def compete() -> Results:
             async with asyncio.timeout(COMPETITION_SECONDS):
-                return await hold_competition(await planning, host, entrants, progress, stores=stores)
+                plan = await planning
+                return await hold_competition(plan, host, entrants, progress, stores=stores, skips_time=skips_time)
 
         with progress.step("Owner publishes f(x) = x² and funds the project"):
-            project_id = await publish_project(owner, artefacts, TERMS)
+            project_id = await publish_project(owner, artefacts, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
         competing = asyncio.create_task(compete())
         stack.callback(competing.cancel)
+        others = asyncio.create_task(run_market_beside(competing, devnet, owner, progress))
+        stack.callback(others.cancel)
         progress.say(f"watch it at {devnet.portal_url}/projects/{project_id}")
         with progress.step("Contributor 1 trains; the baseline is evaluated"):
             training = asyncio.create_task(train(FOLDER / "architecture.json", trained))
@@ -143,16 +149,13 @@ async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]
         for entry in entries:
             await entry.reveal()
         submissions = await watching
-        market, competition = await run_market_beside(competing, devnet, owner, progress)
-        return await pay_and_check(
-            devnet, progress, project_id, submissions, (first, second, third), competition=competition, market=market
-        )
+        return await pay_and_check(devnet, progress, project_id, submissions, (first, second, third), others)
 
 
 async def run_market_beside(
     competing: Awaitable[Results], devnet: Devnet, owner: Client, progress: Progress
 ) -> tuple[MarketResults, Results]:
-    """Run the owner's module while the competition waits for its deadlines, and record the time that this adds."""
+    """Run the owner's module beside the competition, and record the time that this adds."""
     started = time.monotonic()
 
     async def improve() -> MarketResults:
@@ -196,15 +199,16 @@ async def pay_and_check(
     project_id: ProjectId,
     submissions: dict[SubmissionIndex, Submission],
     contributors: tuple[Client, Client, Client],
-    *,
-    competition: Results,
-    market: MarketResults,
+    others: Awaitable[tuple[MarketResults, Results]],
 ) -> Outcomes:
-    """Withdraw what the contracts owe each account, then check that the chain's state is as the demo expects."""
+    """Withdraw what the contracts owe each account once the `others` have ended, and check the chain's state."""
     first, second, third = contributors
     reader = first.reader
     with progress.step("The reward's dispute window ends, a keeper releases it"):
         await asyncio.wait_for(wait_for_release(reader, project_id, IMPROVED), SETTLE_SECONDS)
+    with progress.step("Anyone can check a verdict: seed, votes, report, scores and outcome of submission 1"):
+        problems = check_evidence(await collect_evidence(reader, project_id, IMPROVED))
+    market, competition = await others
     with progress.step("Contributors withdraw, operators claim their fees"):
         won = await sdk_contributor.withdraw(first)
         worse_credit = await reader.market.fetch_credit(second.address, ZERO_ADDRESS)
@@ -227,8 +231,6 @@ async def pay_and_check(
             reward=Wei(won - TERMS.bond),
             operator_fees=Wei(sum(fees.values())),
         )
-    with progress.step("Anyone can check a verdict: seed, votes, report, scores and outcome of submission 1"):
-        problems = check_evidence(await collect_evidence(reader, project_id, IMPROVED))
     terms, expect = TERMS, outcomes.expect
     champion = await reader.market.fetch_champion_cid(project_id)
     expect("the baseline opened the project", outcomes.project.status is ProjectStatus.OPEN)

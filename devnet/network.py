@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from devnet.bootstrap import (
     FAUCET,
@@ -61,7 +62,9 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
 READY_SECONDS = 300.0  # usually 15 s, but minutes on a busy machine
+START_GAP_SECONDS = 2.0  # about as long as a service keeps a core busy when it starts
 POLL_SECONDS = "0.5"  # half a block; polling is most of what an idle network does
+SEED_CONFIRMATIONS = "1"  # the fewest allowed, because these chains have no reorgs
 TAKEOVER_BLOCKS = 3  # how long one of several aggregators waits for another's turn
 SETUP_STEP = "Chain ({chain}), each site's Apache Kafka and content store; contracts, operators"
 SETTINGS: Mapping[str, type[object]] = {
@@ -169,6 +172,7 @@ async def run_devnet(  # noqa: PLR0913  # all but two are optional keywords
     choose_specs: Callable[[Devnet], Sequence[ProcessSpec]] | None = None,
     site_count: int = 1,
     has_relayer: bool = False,
+    beside: asyncio.Future[Any] | None = None,
 ) -> AsyncIterator[Devnet]:
     """Start a network in the existing, empty `directory`, yield it once it is ready, and stop it on exit.
 
@@ -189,7 +193,7 @@ async def run_devnet(  # noqa: PLR0913  # all but two are optional keywords
                 site_count=site_count,
                 has_relayer=has_relayer,
             )
-        await start_services(devnet, progress, (choose_specs or build_specs)(devnet))
+        await start_services(devnet, progress, (choose_specs or build_specs)(devnet), beside=beside)
         yield devnet
 
 
@@ -257,11 +261,18 @@ async def found_devnet(
     )
 
 
-async def start_services(devnet: Devnet, progress: Progress, specs: Sequence[ProcessSpec]) -> None:
-    """Start the services, and wait until all are ready."""
+async def start_services(
+    devnet: Devnet, progress: Progress, specs: Sequence[ProcessSpec], *, beside: asyncio.Future[Any] | None = None
+) -> None:
+    """Start the services, and wait until all are ready.
+
+    While the work `beside` runs, they start one after another. All at once would leave it only a fraction of a core.
+    """
     with progress.step("Services of the network and of its operators"):
         for spec in specs:
             devnet.supervisor.start(spec)
+            if beside is not None:
+                await asyncio.wait([beside], timeout=START_GAP_SECONDS)
         await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
 
 
@@ -409,6 +420,7 @@ class SpecBuilder:
             f"performer-{keys.number}",
             "services.performer" if lie_submission is None else "devnet.liars.performer",
             **self._operator_settings(keys),
+            CONFIRMATIONS=SEED_CONFIRMATIONS,
             KEEPER_KEY_FILE=str(keys.keeper_file),
             KEEPER_KEY_PASSWORD_FILE=str(keys.password_file),
             SWEEP_SECONDS="1",  # the block time; a site without an indexer finds its tasks this way
@@ -423,6 +435,7 @@ class SpecBuilder:
             "devnet.liars.validator" if is_lying else "services.validator",
             **self._operator_settings(keys),
             **_voting_key_settings(keys),
+            CONFIRMATIONS=SEED_CONFIRMATIONS,
         )
 
     def signer(self, keys: OperatorKeys, listen: str) -> ProcessSpec:

@@ -21,6 +21,7 @@ DEFAULT_CHAIN_ID: Final = 31_337
 
 START_DEADLINE_S: Final = 30.0  # usually 0.1 s, but seconds on a busy machine
 SAVE_EVERY_S: Final = 365 * 86_400  # only the state of a clean stop is ever resumed
+MIN_SKIP_S: Final = 10  # anvil refuses a time that a new block has overtaken
 
 _LISTENING: Final = re.compile(rb"Listening on 127\.0\.0\.1:(\d+)")
 
@@ -108,3 +109,9 @@ class Anvil(DevelopmentChain):
         if self._genesis_time_s is not None:
             command += ["--timestamp", str(self._genesis_time_s)]
         return command
+
+
+async def skip_time(rpc: Rpc, time_s: int) -> None:
+    """Move anvil's clock forward to a Unix time, from its next block on. Does nothing if that time is near or past."""
+    if time_s > (await fetch_head(rpc)).timestamp_s + MIN_SKIP_S:
+        await rpc.call("evm_setNextBlockTimestamp", time_s)

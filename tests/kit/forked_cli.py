@@ -45,10 +45,16 @@ class Command:
         return out, err
 
 
-async def fork_command(arguments: Sequence[str], folder: Path, environment: Mapping[str, str]) -> Command:
-    """Start a command in `folder`. If it outlives the tests, it is terminated."""
+async def fork_command(
+    arguments: Sequence[str], folder: Path, environment: Mapping[str, str], *, merges_output: bool = False
+) -> Command:
+    """Start a command in `folder`. If it outlives the tests, it is terminated.
+
+    With `merges_output`, its standard error goes to `stdout` too, as on a terminal.
+    """
     (out, child_out), (err, child_err) = FORKS.Pipe(duplex=False), FORKS.Pipe(duplex=False)
-    process = FORKS.Process(target=_run, args=(arguments, folder, environment, child_out, child_err), daemon=True)
+    pipes = child_out, child_out if merges_output else child_err
+    process = FORKS.Process(target=_run, args=(arguments, folder, environment, *pipes), daemon=True)
     with child_out, child_err:
         await asyncio.to_thread(process.start)
     return Command(process, await _open_reader(out), await _open_reader(err))

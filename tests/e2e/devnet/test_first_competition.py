@@ -66,7 +66,7 @@ def network(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
             outputs = [(shown, printed)]
             for command, shown in steps:
                 with skip_waiting(2, claims=2) if "release-test-set" in command else nullcontext():
-                    outputs.append((shown, run_command(command)))
+                    outputs.append((shown, run_step(command)))
             yield Network(folder / "network", outputs)
 
 
@@ -132,6 +132,7 @@ def test_file_of_predictions_wins_without_gas_and_is_verified(
     assert "no model for new data" in " ".join(refusal.split())
 
 
+@pytest.mark.slow
 async def test_second_devnet_uses_other_ports_and_leaves_no_process_if_killed(network: Network, tmp_path: Path) -> None:
     async with start_demo("up", tmp_path / "two", "--sites", "1", "--separate-evaluators") as second:
         await second.read_until("✔ Chain", timeout_s=START_SECONDS)
@@ -170,9 +171,17 @@ def write_files(count: int) -> None:
         rows[["id"]].assign(late=values).to_csv(f"{name}.csv", index=False)
 
 
+def run_step(line: str) -> str:
+    """Run a line of the guide. `zarathustra` is forked, which saves the seconds of its imports."""
+    if not line.startswith("zarathustra "):
+        return run_command(line)
+    commands = line.replace("\\\n", "").split(" && ")
+    return "".join(run(command.removeprefix("zarathustra ")) for command in commands)
+
+
 def run(arguments: str, *, status: int = 0) -> str:
     async def run_to_the_end() -> tuple[int | None, str]:
-        command = await fork_command(shlex.split(arguments), Path.cwd(), dict(os.environ))
+        command = await fork_command(shlex.split(arguments), Path.cwd(), dict(os.environ), merges_output=True)
         output = await asyncio.wait_for(command.communicate(), STEP_SECONDS)
         return command.returncode, b"".join(output).decode()
 

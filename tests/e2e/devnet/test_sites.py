@@ -9,16 +9,19 @@ from pathlib import Path
 from unittest.mock import patch
 
 import aiohttp
+import numpy as np
+import pandas as pd
 import pytest
 import pytest_asyncio
 from aiohttp.connector import _SSL_CONTEXT_VERIFIED
 from rich.console import Console
+from safetensors.numpy import load
+from sklearn.tree import DecisionTreeRegressor
 
 from devnet.accounts import open_account
 from devnet.bootstrap import create_all_topics, publish_gateways
-from devnet.competition import Plan, prepare
+from devnet.competition import Plan
 from devnet.demo import TERMS
-from devnet.diamonds import LIGHTGBM, XGBOOST
 from devnet.example import load_artefacts
 from devnet.network import READY_SECONDS, Devnet, build_specs, run_devnet
 from devnet.running.ledger import fetch_events
@@ -30,10 +33,13 @@ from tests.kit.chain.time_travel import skip_to_the_first_turn
 from tests.kit.nginx import find_nginx, serve_nginx
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from tests.kit.signing.certificates import make_certificates
+from tests.kit.table_competitions import create
 from zarathustra.chain.calls import fetch_head
+from zarathustra.converters import import_model
 from zarathustra.core.competition import Phase, Stage
 from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejected
 from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.drafting.tensors import INPUT, TARGET
 from zarathustra.sdk.accounts.gasless import withdraw_to
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.competitions.entrant.entering import Entrant
@@ -42,7 +48,7 @@ from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
-from zarathustra.sdk.publishing.folders import share_labels
+from zarathustra.sdk.publishing.folders import load_project, share_labels
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -83,14 +89,26 @@ async def devnet(plan: Plan, lasting_tasks: None, tmp_path_factory: pytest.TempP
         if find_nginx():  # the payout is worth testing without it too
             urls = [await proxies.enter_async_context(serve_nginx(site.gateway_url, tls=tls)) for site in running.sites]
             await publish_gateways(running.network, list(zip(running.operators, urls, strict=True)))
-        specs, trust = separate_evaluators(build_specs, running), {"SSL_CERT_FILE": str(tls.ca_file)}
+        specs = [spec for spec in separate_evaluators(build_specs, running) if spec.name not in ("notifier", "portal")]
+        trust = {"SSL_CERT_FILE": str(tls.ca_file)}
         await start(running, [replace(spec, environment={**spec.environment, **trust}) for spec in specs])
         yield running
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
-    return await prepare(tmp_path_factory.mktemp("work"))
+@pytest.fixture(scope="module")
+def plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
+    """A competition on a parabola, whose linear baseline a shallow tree beats, and a deep one by more."""
+    work, x = tmp_path_factory.mktemp("work"), np.random.default_rng(0).uniform(-1, 1, 3_000)
+    table = pd.DataFrame({"x": x, "y": x**2})
+    table.head().to_csv(work / "new.csv", index=False)
+    project = load_project(create(work, table, prize="2 ETH").folder)
+    spec, rows = project.artefacts.spec, load(project.artefacts.data)
+    trees = {"shallow": DecisionTreeRegressor(max_depth=2), "deep": DecisionTreeRegressor(max_depth=6)}
+    models = {
+        name: import_model(tree.fit(rows[INPUT], rows[TARGET]), spec.architecture, rows=rows)
+        for name, tree in trees.items()
+    }
+    return Plan(project, models, work / "new.csv")
 
 
 async def test_nondeterministic_evaluator_makes_attesters_abstain_and_nobody_is_slashed(devnet: Devnet) -> None:
@@ -123,9 +141,9 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
         terms = replace(plan.project.terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
         project_id = await publish_project(owner, plan.project.artefacts, terms, test_set=plan.project.test_set)
         assert await share_labels(owner.reader, plan.project, project_id, log_notice) == devnet.relayer_url
-        entry = await enter_competition(entrant, tickets, project_id, plan.models[LIGHTGBM], EntryOptions(), log_notice)
+        entry = await enter_competition(entrant, tickets, project_id, plan.models["deep"], EntryOptions(), log_notice)
         assert (entry.relayer, entry.placement and entry.placement.place) == (devnet.relayer_url, 1)
-        await register(rival, tickets, project_id, plan.models[XGBOOST])
+        await register(rival, tickets, project_id, plan.models["shallow"])
         await wait_for_project_open(owner.reader, project_id)
 
         first, second, third = devnet.sites
@@ -172,10 +190,10 @@ async def kill(devnet: Devnet, *names: str) -> list[ProcessSpec]:
 
 
 async def destroy(devnet: Devnet, site: Site) -> None:
-    """Kill the first site's broker and services, among them the indexer and the portal, and delete their data."""
+    """Kill the first site's broker and services, among them the indexer, and delete their data."""
     names = [process.spec.name for process in devnet.supervisor.processes]
     for name in names:
-        if name.endswith(f"-{site.number}") or name in ("indexer", "notifier", "portal"):
+        if name.endswith(f"-{site.number}") or name == "indexer":
             await devnet.supervisor.remove(name)
     await site.broker.kill()
     for name in ("kafka", "store"):

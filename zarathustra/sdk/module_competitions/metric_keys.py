@@ -166,7 +166,7 @@ def explain_metric(goal: Goal, count: int) -> str:
     if layout := goal.positions:
         axis = FIRST if layout.is_class_axis_first else LAST
         logits = "one logit" if layout.logits == 1 else f"{layout.logits:,} logits on the {axis} axis"
-        return f"{metric.label} over all tokens or pixels: {count:,} in each row, with {logits}{skipped}"
+        return f"{metric.label} of {count:,} positions in each row, each with {logits}{skipped}"
     if count == 1 or metric.is_own_loss:
         return ""
     if goal.target_count == 1:

@@ -233,9 +233,16 @@ def test_refusal_names_its_cause(tmp_path, arguments, message):
         create(tmp_path / "p", **arguments)
 
 
+def test_summary_estimates_no_margin_for_luck_from_a_tagger_that_finds_nothing(tmp_path):
+    module = tagger(names=TAGS)
+    module.weight.data[:, TAGS.index("O")] += 100
+    draft = create(tmp_path / "p", **job(TOKENS, TOKEN_LABELS, module, "entity-f1", rows=700))
+    assert "The margin for luck cannot be estimated" in draft.describe_gains()
+
+
 def test_causal_language_model_with_shifted_labels_is_accepted(tmp_path):
     draft = create(tmp_path / "p", **job(TOKENS[:, :-1], TOKENS[:, 1:], tagger(30), "log-loss"))
-    assert draft.notes["metric"] == "log loss over all tokens or pixels: 6 in each row, with 30 logits on the last axis"
+    assert draft.notes["metric"] == "log loss of 6 positions in each row, each with 30 logits on the last axis"
 
 
 def test_tags_come_from_the_column_that_the_labels_were_aligned_from_and_predictions_have_their_names(tmp_path):

@@ -5,8 +5,9 @@ metric if the declaring class or function is reachable through names from the se
 """
 
 import ast
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import cache
 from typing import NamedTuple
 
 from tools.pages.markdown import build_list, build_page, build_paragraph, quote, share
@@ -16,7 +17,6 @@ ARGUMENTS = ("name", "help_text", "labels")
 # The suffix that the Prometheus client adds to each kind's name.
 SUFFIXES: Mapping[str, str] = {"counter": "_total", "gauge": "", "histogram": ""}
 
-Modules = Mapping[str, ast.Module]
 Definition = tuple[str, str]  # module, name at its top level
 Links = Mapping[Definition, Collection[Definition]]
 WHOLE = ""
@@ -49,6 +49,13 @@ class Declaration:
     labels: tuple[str, ...]
 
 
+class Scan(NamedTuple):
+    """One module's metric declarations, and its part of the reference graph."""
+
+    declarations: list[Declaration]
+    links: Links
+
+
 def build_metrics(sources: Mapping[str, str], services: Collection[str]) -> str:
     """Build the metrics page from the source of every module, by module name."""
     blocks = [build_paragraph(INTRODUCTION)]
@@ -59,9 +66,8 @@ def build_metrics(sources: Mapping[str, str], services: Collection[str]) -> str:
 
 def find_metrics(sources: Mapping[str, str], services: Collection[str]) -> Mapping[str, list[Metric]]:
     """Find each service's metrics, sorted by name."""
-    modules = {name: ast.parse(text) for name, text in sources.items()}
-    declarations = find_declarations(modules)
-    links = link_names(modules)
+    declarations = find_declarations(sources)
+    links = link_names(sources)
     reached = {service: find_reached(f"services.{service}.__main__", links) for service in services}
     return {
         service: sorted(
@@ -73,26 +79,14 @@ def find_metrics(sources: Mapping[str, str], services: Collection[str]) -> Mappi
     }
 
 
-def find_declarations(modules: Modules) -> list[Declaration]:
+def find_declarations(sources: Mapping[str, str]) -> list[Declaration]:
     """Find all metric declarations. Raises ValueError if one's name, help or labels are not literals."""
-    return [
-        _parse_declaration(owner, call)
-        for module, tree in modules.items()
-        for owner, node in _list_definitions(module, tree)
-        for call in ast.walk(node)
-        if isinstance(call, ast.Call) and isinstance(call.func, ast.Attribute) and call.func.attr in KINDS
-    ]
+    return [one for module, text in sources.items() for one in _scan(module, text).declarations]
 
 
-def link_names(modules: Modules) -> Links:
+def link_names(sources: Mapping[str, str]) -> Links:
     """Build the reference graph of top-level names. The name WHOLE stands for all the code in a module."""
-    links: dict[Definition, set[Definition]] = {}
-    for module, tree in modules.items():
-        links |= {(module, name): {imported} for name, imported in _list_imports(tree)}
-        for owner, node in _list_definitions(module, tree):
-            links[owner] = {(module, name) for name in _list_names(node)}
-        links[module, WHOLE] = {(module, name) for node in tree.body for name in _list_names(node)}
-    return links
+    return {owner: used for module, text in sources.items() for owner, used in _scan(module, text).links.items()}
 
 
 def find_reached(entry: str, links: Links) -> set[Definition]:
@@ -103,6 +97,23 @@ def find_reached(entry: str, links: Links) -> set[Definition]:
         reached |= waiting
         waiting = {found for one in waiting for found in links.get(one, ())} - reached
     return reached
+
+
+@cache
+def _scan(module: str, text: str) -> Scan:
+    """Scan a module in a single walk of its syntax tree, because walking all modules takes seconds."""
+    declarations: list[Declaration] = []
+    imported: dict[Definition, set[Definition]] = {}
+    defined: dict[Definition, set[Definition]] = {(module, WHOLE): set()}
+    for statement in ast.parse(text).body:
+        nodes = list(ast.walk(statement))
+        used = {(module, node.id) for node in nodes if isinstance(node, ast.Name)}
+        imported |= {(module, name): {origin} for name, origin in _list_imports(nodes)}
+        defined[module, WHOLE] |= used
+        if name := _find_defined_name(statement):
+            defined[module, name] = used
+            declarations += [_parse_declaration((module, name), call) for call in _list_declaring_calls(nodes)]
+    return Scan(declarations, imported | defined)
 
 
 def _parse_declaration(owner: Definition, call: ast.Call) -> Declaration:
@@ -120,22 +131,24 @@ def _describe(metric: Metric) -> str:
     return f"{quote(metric.name)} ({metric.kind}{labels}): {metric.help.removesuffix('.')}"
 
 
-def _list_definitions(module: str, tree: ast.Module) -> Iterator[tuple[Definition, ast.stmt]]:
-    for node in tree.body:
-        match node:
-            case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name) | ast.ClassDef(name=name):
-                yield (module, name), node
-            case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
-                yield (module, name), node
+def _find_defined_name(statement: ast.stmt) -> str | None:
+    match statement:
+        case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name) | ast.ClassDef(name=name):
+            return name
+        case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
+            return name
+    return None
 
 
-def _list_imports(tree: ast.Module) -> Iterator[tuple[str, Definition]]:
-    """Yield each name that a module imports, with its original module and name."""
-    for node in ast.walk(tree):
+def _list_imports(nodes: Iterable[ast.AST]) -> Iterator[tuple[str, Definition]]:
+    """Yield each imported name, with its original module and name."""
+    for node in nodes:
         if isinstance(node, ast.ImportFrom) and node.module is not None:
             for alias in node.names:
                 yield alias.asname or alias.name, (node.module, alias.name)
 
 
-def _list_names(node: ast.AST) -> Iterator[str]:
-    return (child.id for child in ast.walk(node) if isinstance(child, ast.Name))
+def _list_declaring_calls(nodes: Iterable[ast.AST]) -> Iterator[ast.Call]:
+    for node in nodes:
+        if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr in KINDS:
+            yield node

@@ -1,6 +1,5 @@
 """Tests that the docs match the code: generated pages, file paths, settings and "Where to change what"."""
 
-import ast
 import dataclasses
 import logging
 import re
@@ -185,8 +184,8 @@ def test_metric_declared_without_literals_is_rejected(call: str) -> None:
 
 def test_modules_scanned_for_metrics_are_in_the_import_closure() -> None:
     """Cross-checks our search for each service's metrics against grimp's import graph."""
-    modules = {name: ast.parse(text) for name, text in read_sources(ROOT).items()}
-    owners, links = {declaration.owner for declaration in find_declarations(modules)}, link_names(modules)
+    sources = read_sources(ROOT)
+    owners, links = {declaration.owner for declaration in find_declarations(sources)}, link_names(sources)
     graph = grimp.build_graph("zarathustra", "services", cache_dir=None)
     for service in SERVICES:
         entry = f"services.{service}.__main__"
@@ -383,26 +382,30 @@ def is_written(name: str) -> bool:
     return not is_generated and not name.startswith(("docs/", "README.md"))
 
 
-def find_naming(members: Collection[str]) -> set[str]:
-    """Return the hand-written files that mention most of `members` as whole words."""
-    texts = read_files().items()
+@cache
+def find_naming(change: str) -> set[str]:
+    """Return the hand-written files that mention most of a change's vocabulary as whole words."""
+    members, texts = VOCABULARIES[change], read_files().items()
     naming = {name for name, text in texts if sum(names(text, one) for one in members) >= SHARE * len(members)}
     return {name for name in naming if is_written(name)}
 
 
 def names(text: str, word: str) -> bool:
-    return word in text and re.search(rf"(?<![\w-]){re.escape(word)}(?![\w-])", text) is not None
+    if word not in text:
+        return False
+    literal = re.escape(word)  # a pattern that starts with a literal is found much faster
+    return re.search(rf"{literal}(?<![\w-]{literal})(?![\w-])", text) is not None
 
 
 @pytest.mark.parametrize("change", VOCABULARIES)
 def test_change_checklist_entry_lists_every_affected_file(change: str) -> None:
-    assert find_naming(VOCABULARIES[change]) <= read_changes()[change]
+    assert find_naming(change) <= read_changes()[change]
 
 
 @pytest.mark.parametrize("change", ["add an op", "add a reason"])
 def test_change_checklist_entry_lists_no_unrelated_file(change: str) -> None:
     files = {name for name in read_changes()[change] if not name.endswith("/")}  # the importer is a whole folder
-    assert files - find_naming(VOCABULARIES[change]) <= {"zarathustra/core/reason_texts.py"}  # has only reworded ones
+    assert files - find_naming(change) <= {"zarathustra/core/reason_texts.py"}  # has only reworded ones
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))

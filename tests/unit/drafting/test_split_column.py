@@ -14,6 +14,9 @@ from zarathustra.drafting.options import Options
 from zarathustra.drafting.split_column import ID_COLUMN, SPLIT_COLUMN
 from zarathustra.sdk.competitions.creating.creation import build_competition, init_competition
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 MODELS = Options(deadline=DEADLINE, target="rent", is_invited=True, baseline="linear", dropped=["tenant"])
 PREDICTIONS = replace(MODELS, baseline="best", is_predictions=True)
 

@@ -21,6 +21,8 @@ from zarathustra.sdk.competitions.creating.baseline import train_baseline
 from zarathustra.sdk.evaluation.preflight import run_competition_preflight
 from zarathustra.sdk.publishing.folders import load_project
 
+pytest_plugins = ["tests.kit.short_boosting"]
+
 ROWS = 1_000
 random = np.random.default_rng(0)
 X, NOISE = random.normal(size=ROWS), random.normal(size=ROWS)
@@ -83,6 +85,7 @@ def test_own_model_with_two_of_its_classes_swapped_gets_a_warning(tmp_path: Path
     assert draft.warnings[0].startswith("Check your model: ")
 
 
+@pytest.mark.usefixtures("short_boosting")
 def test_linear_baseline_passes_the_self_check_on_numbers_of_any_size(tmp_path: Path) -> None:
     scales = [(3e7, 2), (-1.5e7, 1), (1e4, 1e-3), (1e15, 1e9), (0, 1e-9), (1e30, 1e25)]
     levels = np.random.default_rng(1).choice([*range(28), np.nan], (len(scales), ROWS))

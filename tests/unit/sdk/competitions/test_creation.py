@@ -29,6 +29,8 @@ from zarathustra.sdk.projects.folder import UNFINISHED, load_artefacts, locate_t
 from zarathustra.sdk.publishing.owner import check_artefacts
 from zarathustra.sdk.templates.folders import write_competition
 
+pytest_plugins = ["tests.kit.short_boosting"]
+
 OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear", is_fixed=True, secrets=Secrets())
 
 
@@ -100,6 +102,7 @@ def test_interrupted_creation_can_be_retried_and_overwrites_nothing(draft: Draft
     assert (load_artefacts(folder), locate_test_set(folder).read_bytes()) == (draft.artefacts, draft.test_set)
 
 
+@pytest.mark.usefixtures("short_boosting")
 def test_init_warns_about_class_imbalance_and_duplicates(tmp_path: Path) -> None:
     header, *lines = write_credit_table(tmp_path / "t.csv", rows=600).read_text().splitlines()
     (tmp_path / "t.csv").write_text("\n".join([header, *lines, *lines]))
@@ -220,6 +223,7 @@ def test_next_round_rejects_reused_rows(table: Path, draft: Draft, tmp_path: Pat
     assert description.endswith("\n\nThe hidden test set is the latest rows by day.")
 
 
+@pytest.mark.usefixtures("short_boosting")
 def test_next_round_reads_parquet_dates_like_the_first_round(tmp_path: Path) -> None:
     rng = np.random.default_rng(0)
     for name in ("first", "second"):

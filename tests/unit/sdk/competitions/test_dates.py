@@ -28,6 +28,8 @@ from zarathustra.kinds.loading import load_table
 from zarathustra.kinds.table.files import write_table
 from zarathustra.sdk.evaluation.holdout import score_test_set
 
+pytest_plugins = ["tests.kit.short_boosting"]
+
 ROWS = 1_200
 
 
@@ -89,6 +91,7 @@ def test_random_moments_of_all_centuries_survive_float32() -> None:
 
 
 @pytest.mark.parametrize("time", ["step", None])
+@pytest.mark.usefixtures("short_boosting")
 def test_daily_date_and_time_column_are_not_row_numbers(tmp_path: Path, time: str | None) -> None:
     days = pd.date_range("2018-01-01", periods=ROWS)
     rows = pd.DataFrame({"day": days.strftime("%Y-%m-%d"), "step": range(ROWS), "y": days.day_of_week + 0.1 * days.day})

@@ -22,6 +22,9 @@ from zarathustra.sdk.competitions.sealing import unseal_leaderboard
 from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import NO_RELEASE_KEY, load_project
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 ROWS = 2_400
 RANDOM = np.random.default_rng(0)
 PRICES = np.sort(RANDOM.normal(size=ROWS))

@@ -13,6 +13,9 @@ from zarathustra.formats.preprocessing import encode_preprocessing, parse_prepro
 from zarathustra.kinds.fitting import build_features, fit_features
 from zarathustra.kinds.loading import load_table
 
+pytest_plugins = ["tests.kit.short_boosting"]
+pytestmark = pytest.mark.usefixtures("short_boosting")
+
 ROWS = 1_000
 random = np.random.default_rng(0)
 X, KINDS = random.uniform(-2, 2, ROWS).round(3), random.integers(3, size=ROWS)

@@ -6,7 +6,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from jinja2 import BytecodeCache, Environment, FileSystemLoader, StrictUndefined
+from jinja2.bccache import Bucket
 
 from services.portal.pages import formatting
 from services.portal.pages.description import summarize
@@ -34,6 +35,23 @@ STATIC: Final = {
 }
 
 
+class _MemoryBytecodeCache(BytecodeCache):
+    """Compiled templates, which the renderers of a process share because compiling them takes over a second."""
+
+    def __init__(self) -> None:
+        self._compiled: dict[str, bytes] = {}
+
+    def load_bytecode(self, bucket: Bucket) -> None:
+        if bucket.key in self._compiled:
+            bucket.bytecode_from_string(self._compiled[bucket.key])
+
+    def dump_bytecode(self, bucket: Bucket) -> None:
+        self._compiled[bucket.key] = bucket.bytecode_to_string()
+
+
+_BYTECODE_CACHE: Final = _MemoryBytecodeCache()
+
+
 class Renderer:
     """The portal's Jinja environment, with its filters and global values.
 
@@ -44,6 +62,7 @@ class Renderer:
         self._adjust = adjust
         self._templates = Environment(
             loader=FileSystemLoader(HERE / "templates"),
+            bytecode_cache=_BYTECODE_CACHE,
             autoescape=True,
             undefined=StrictUndefined,
             trim_blocks=True,

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Final
 
 import msgspec
-from sqlalchemy import Connection, MetaData, event, exists, insert, select, update
+from sqlalchemy import Connection, MetaData, event, exists, insert, inspect, select, update
 from sqlalchemy.exc import DBAPIError, DisconnectionError, OperationalError
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, create_async_engine
 
@@ -125,8 +125,11 @@ def _migrate_earlier_tables(connection: Connection, prefix: str) -> None:
     Rows that were already copied from another version are skipped. On PostgreSQL the old tables stay, because a portal
     of that version may still use them. On SQLite they are dropped, because a file has only one portal.
     """
+    old_tables = [name for name in inspect(connection).get_table_names() if name.startswith(prefix)]
+    if not old_tables:  # with an empty list, `reflect` would read the definition of every table
+        return
     earlier = MetaData()
-    earlier.reflect(connection, only=lambda name, _: name.startswith(prefix))
+    earlier.reflect(connection, only=old_tables)
     if (old := earlier.tables.get(f"{prefix}facts")) is not None:
         names = [column.name for column in facts.c if column.name in old.c and column.name != "sequence"]
         is_new = ~exists().where(facts.c.record_id == old.c.record_id, facts.c.operator == old.c.operator)

@@ -1,6 +1,6 @@
 """Tests that killing any service between any two records changes neither the record ids nor the chain.
 
-There are 225 crash points. The gate tests a fixed sample of up to two per kind and service, and the nightly run all of
+There are 225 crash points. The gate tests a fixed sample of up to two per kind and role, and the nightly run all of
 them. The JUnit report records the number tested.
 """
 
@@ -20,9 +20,12 @@ from tests.kit.simnet.crashes import (
     run_with_absence,
 )
 from tests.kit.simnet.stage import Stage
-from tests.kit.sizes import sizes
+from tests.kit.sizes import sizes, slow_except
 
 POINTS_PER_MOMENT = 2  # per service
+# The gate takes one service in each role. The first performer leads the task, and the second does not.
+ROLES = ("indexer", "notifier", "aggregator-1", "performer-1", "performer-2", "validator-1")
+for_each_service = pytest.mark.parametrize("service", slow_except(SERVICES, *ROLES))
 
 
 @dataclass(frozen=True)
@@ -48,7 +51,7 @@ def test_two_fault_free_runs_produce_the_same_records(undisturbed: Undisturbed) 
 
 
 @sizes("is_all", False, True)
-@pytest.mark.parametrize("service", SERVICES)
+@for_each_service
 def test_killing_a_service_between_records_produces_the_same_records(
     undisturbed: Undisturbed, service: str, is_all: bool, record_testsuite_property: Callable[[str, object], None]
 ) -> None:
@@ -62,7 +65,7 @@ def test_killing_a_service_between_records_produces_the_same_records(
         assert outcome == expected, point
 
 
-@pytest.mark.parametrize("service", SERVICES)
+@for_each_service
 def test_service_downtime_does_not_change_the_outcome_or_credits(undisturbed: Undisturbed, service: str) -> None:
     outcome = run_with_absence(undisturbed.stage, service)
 

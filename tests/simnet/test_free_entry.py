@@ -11,6 +11,7 @@ from tests.kit.free_entry.scenario import HOUR, Kind, Scenario, Submission, gene
 from tests.kit.people.contributors import Contributors
 from tests.kit.people.history import run_people
 from tests.kit.people.term import Term
+from tests.kit.sizes import slow_except
 
 SEEDS = (5, 21, 34, 47, 57)  # in 57, a reorg undoes a refund and a transfer long after the end
 
@@ -44,7 +45,7 @@ def test_relayer_that_leaves_out_a_step_is_detected(network: Network, step: str,
     assert all(text in str(result) for text in breaches), str(result)
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3, 358])  # in 358, the upload of a replaced entry is replayed
+@pytest.mark.parametrize("seed", slow_except([1, 2, 3, 358], 1, 358))  # 358 replays a replaced entry's upload
 def test_what_an_entrant_was_last_told_is_what_happens(network: Network, seed: int) -> None:
     result = run_people(network, seed)
     assert not result.breach, str(result)

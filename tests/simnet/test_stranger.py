@@ -1,5 +1,8 @@
 """Tests that a spammer cannot block honest users, and that the attack costs the spammer more than its victims."""
 
+from collections.abc import Callable
+from functools import cache, partial
+
 import pytest
 
 from tests.kit.simnet.run import open_simnet
@@ -25,15 +28,23 @@ def undisturbed(stage: Stage) -> Bill:
     return run(stage)
 
 
+@pytest.fixture(scope="module")
+def attack(stage: Stage) -> Callable[[Disturb], Bill]:
+    """Runs each attack once, however many tests examine its bill."""
+    return cache(partial(run, stage))
+
+
 @pytest.mark.parametrize("disturb", [open_projects, flood_bus, flood_as_operator])
 def test_submission_settles_in_time_while_an_attacker_floods_the_network(
-    stage: Stage, undisturbed: Bill, disturb: Disturb
+    attack: Callable[[Disturb], Bill], undisturbed: Bill, disturb: Disturb
 ) -> None:
-    bill = run(stage, disturb)
+    bill = attack(disturb)
     assert bill.outcome is Outcome.IMPROVED
     assert bill.waited_blocks <= undisturbed.waited_blocks + MAX_DELAY
 
 
-def test_attacker_opening_unevaluable_tasks_pays_far_more_than_the_victims(stage: Stage, undisturbed: Bill) -> None:
-    bill = run(stage, open_projects)
+def test_attacker_opening_unevaluable_tasks_pays_far_more_than_the_victims(
+    attack: Callable[[Disturb], Bill], undisturbed: Bill
+) -> None:
+    bill = attack(open_projects)
     assert bill.strangers_gas >= LEAST_RATIO * bill.compute_harm(undisturbed)

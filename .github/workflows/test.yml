@@ -48,4 +48,4 @@ jobs:
         with:
           python-version: "3.14"
       - run: make test
-      - run: make test-rest ARGS="--only lint --only unit-torch --only golden-torch"
+      - run: make test-rest ARGS="--only lint --only unit-evaluation --only unit-torch --only golden-torch"

@@ -12,6 +12,8 @@ from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.process import start_sandboxed
 
+pytestmark = pytest.mark.torch  # the program below imports the whole SDK
+
 # Hides the modules and names that Python lacks on Windows, then imports everything that a client may load.
 PROGRAM = """
 import asyncio, importlib, os, pkgutil, sys, warnings

@@ -16,6 +16,8 @@ from tools.chart_package import package_chart
 from tools.packaged_files import DOCKER_FILE, build_lists, read_packaged_files
 from tools.paths import ROOT
 
+pytestmark = pytest.mark.torch  # for helm, which is installed with it
+
 STRAYS = ("stray.json", "stray.csv", "stray.py", "NOTICE-stray.md", "stray.example.org/password")
 
 

@@ -145,7 +145,8 @@ class Prize:
 
     def _compute_score(self, gain: int) -> int | None:
         """Return the test score that a gain takes; None if that is unknown, or better than a perfect score."""
-        margin = 0 if self.measure.is_plain_gain else self.margin
+        # An estimate of 0 says only that the baseline scores the same on any rows. An entry's score does vary.
+        margin = 0 if self.measure.is_plain_gain else self.margin or None
         if self.baseline is None or margin is None:
             return None
         score, best = self.baseline + max(margin, 0) + gain, self.measure.best

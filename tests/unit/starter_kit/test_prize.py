@@ -57,6 +57,11 @@ def test_rule_does_not_call_a_file_of_predictions_a_model() -> None:
     assert replace(PRIZE, measure=replace(RMSE, is_predictions=True)).describe().startswith("The best entry that beats")
 
 
+def test_winning_score_is_unknown_if_the_baseline_gave_no_estimate_of_luck() -> None:
+    assert replace(PROVEN, margin=10_000).winning_score is not None
+    assert replace(PROVEN, margin=0).winning_score is None
+
+
 def test_winning_score_includes_the_margin() -> None:
     prize = replace(PRIZE, min_gain=1_000)
 

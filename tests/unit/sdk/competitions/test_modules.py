@@ -55,6 +55,12 @@ async def test_honest_entry_has_torchs_score_and_is_paid_but_noisy_copies_are_no
     assert draft.warnings == []
 
 
+def test_several_target_columns_are_refused_with_that_cause_even_if_labels_are_missing(tmp_path):
+    rows = with_columns(other=lambda rows: np.where(rows["label"] > 0, 1.0, np.nan))
+    with pytest.raises(Invalid, match="a metric takes one target: stack the columns"):
+        create(tmp_path / "p", **rows, target=["label", "other"])
+
+
 def test_public_files_have_no_hidden_row_and_no_leaderboard_label(tmp_path):
     validation = build_rows(50, 2)
     test = concatenate_rows(

@@ -12,7 +12,8 @@ from tests.kit.portal.packages import find_package
 from tests.kit.waiting import DEADLINE_S
 
 DEADLINE_MS: Final = DEADLINE_S * 1_000
-BROWSERS: Final = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")  # any of these
+# Any of these will do. The headless shell has no user interface, and needs half the CPU time of a full browser.
+BROWSERS: Final = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 
 VIOLATIONS: Final = """
 () => axe.run({ resultTypes: ["violations"] }).then(({ violations }) =>

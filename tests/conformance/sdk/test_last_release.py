@@ -34,7 +34,18 @@ SUITES = {
     "sdk": ["tests/unit/sdk"],
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS: dict[str, str] = {}
+EXCEPTIONS: dict[str, str] = {
+    "tests/unit/sdk/competitions/test_modules.py::test_refusal_names_its_cause_and_writes_nothing[options15-one-hot]": (
+        "It asserts that one-hot labels are refused. They are now read as classes, as in prediction files."
+    ),
+    **{
+        "tests/unit/sdk/competitions/test_flooding.py"
+        f"::test_estimate_is_a_few_times_the_gain_of_a_small_flood[{name}]": (
+            "It loops over the internal table of metrics, whose new entries are only for tokens and pixels."
+        )
+        for name in ("miou", "entity_f1")
+    },
+}
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
 
 

@@ -4,7 +4,10 @@ import asyncio
 import os
 import sys
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from typing import Final
+
+ANSWER_SECONDS: Final = 60
+KEY_POLL_SECONDS: Final = 0.1
 
 Confirm = Callable[[str], Awaitable[bool]]
 
@@ -14,13 +17,19 @@ async def confirm_always(_question: str) -> bool:
 
 
 async def confirm_if_interactive(question: str) -> bool:
-    """Ask a yes-or-no question whose default is no. Return True without asking if nobody could answer."""
+    """Ask a yes-or-no question whose default is no. Return True if nobody can answer, or nobody does in a minute.
+
+    An unattended script in tmux or ssh has a terminal too, and must not hang.
+    """
     if not _is_interactive():
         return True
-    sys.stdout.write(f"{question} [y/N]: ")
+    sys.stdout.write(f"{question} Without an answer, the command goes on after a minute. [y/N]: ")
     sys.stdout.flush()
-    with suppress(NotImplementedError):  # on Windows, the read below blocks instead
-        await _wait_for_input()
+    try:
+        await asyncio.wait_for(_wait_for_input(), ANSWER_SECONDS)
+    except TimeoutError:
+        sys.stdout.write("\nThere was no answer, so the command goes on.\n")
+        return True
     return sys.stdin.readline().strip().lower() in ("y", "yes")
 
 
@@ -39,6 +48,12 @@ def _is_interactive() -> bool:
 
 async def _wait_for_input() -> None:
     """Wait for a line. A thread that read it could not be cancelled, and would swallow the next line after Ctrl-C."""
+    if sys.platform == "win32":  # its event loop cannot watch a console
+        import msvcrt
+
+        while not msvcrt.kbhit():
+            await asyncio.sleep(KEY_POLL_SECONDS)
+        return
     loop, has_input = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(sys.stdin, has_input.set)
     try:

@@ -31,9 +31,18 @@ def open_terminal():
 async def test_only_yes_confirms(typed, is_confirmed):
     with open_terminal() as person:
         answer = asyncio.create_task(confirm_if_interactive("Pay?"))
-        assert await asyncio.to_thread(person.read, 100) == b"Pay? [y/N]: "
+        question = await asyncio.to_thread(person.read, 100)
+        assert question == b"Pay? Without an answer, the command goes on after a minute. [y/N]: "
         person.write(typed)
         assert await answer is is_confirmed
+
+
+async def test_unanswered_question_goes_on_and_leaves_the_next_line_alone(monkeypatch):
+    monkeypatch.setattr("zarathustra.system.terminal.ANSWER_SECONDS", 0.001)
+    with open_terminal() as person:
+        assert await confirm_if_interactive("Pay?")
+        person.write(b"next\n")
+        assert sys.stdin.readline() == "next\n"
 
 
 @pytest.mark.parametrize("stream", ["stdin", "stdout"])

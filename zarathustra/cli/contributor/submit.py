@@ -108,9 +108,9 @@ def submit(
 
     In a continuous project, this pays the bond, waits for the submission's turn, and reveals the entry. If the project
     has a goal or a new champion, it first checks that the entry would keep its bond. If not, it stops. Before the first
-    win, it asks instead, or only warns without a terminal. An entry that cannot beat a new champion at its turn is
-    forfeited for one fee and stays private. Once the bond is paid, the command retries through outages until the reveal
-    deadline. If the queue is full, --wait also waits for a free slot.
+    win, it warns instead, and at a terminal gives you a minute to decline. An entry that cannot beat a new champion at
+    its turn is forfeited for one fee and stays private. Once the bond is paid, the command retries through outages
+    until the reveal deadline. If the queue is full, --wait also waits for a free slot.
 
     If the command is interrupted, run `submission resume`, which never pays twice. Repeating `submit` with the same key
     and file also continues a pending submission, on any machine. But once that is final, `submit` reports its verdict,

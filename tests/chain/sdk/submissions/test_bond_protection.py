@@ -1,8 +1,10 @@
 """Tests that a new champion and a lost machine cost no bond. Dry runs use the real sandbox."""
 
+import asyncio
 import shutil
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -13,8 +15,10 @@ from tests.kit.waiting import within
 from zarathustra import generate_data
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
+from zarathustra.sdk.api.projects import ProjectHandle
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.submissions import retrying
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, save_or_reuse_ticket
 from zarathustra.sdk.submissions.flow import commit_model, enter, resume_submission
 from zarathustra.sdk.submissions.retrying import Notice
@@ -97,6 +101,26 @@ async def test_before_the_first_win_a_person_keeps_the_bond_and_a_script_is_warn
     assert "WORSE in a dry run" in notebook.output
     assert await notebook.count_bonds() == 1
     assert "lose your bond of" in repr(await dry_runs.try_model(notebook.client.reader, 1, BAD))
+
+
+async def test_python_warns_of_the_bond_without_looking_for_a_terminal(notebook, monkeypatch, tmp_path):
+    def run(work):
+        return asyncio.run_coroutine_threadsafe(work, loop).result()
+
+    loop, client, file = asyncio.get_running_loop(), notebook.client, tmp_path / "model.safetensors"
+    connection = SimpleNamespace(
+        has_key=True, read=lambda work: run(work(client.reader)), act=lambda work: run(work(client, notebook.tickets))
+    )
+    project, warnings = ProjectHandle(connection, 1), []
+    monkeypatch.setattr(retrying, "get_logger", lambda: SimpleNamespace(warning=warnings.append))
+    monkeypatch.setattr("zarathustra.system.terminal._is_interactive", lambda: 1 / 0)
+    generate_data(notebook.folder, 8)
+
+    for send, model in ((project.submit, BAD), (project.commit, build_model(3))):
+        file.write_bytes(model)
+        await asyncio.to_thread(send, file)
+
+    assert " ".join(warnings).count("WORSE in a dry run") == await notebook.count_bonds() == 2
 
 
 @pytest.mark.parametrize("uses_wallet", [False, True])

@@ -1,9 +1,8 @@
-"""A module's settings that no tensor shows. They are described for people who rebuild it, and compared on loading."""
+"""Describes a module's settings that no tensor shows, for people who rebuild it."""
 
 import inspect
-import json
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
 from numbers import Number
@@ -14,11 +13,9 @@ from typing import Any, Final
 from torch import nn
 
 from zarathustra.converters.modules.configs import find_configs, select_settings
-from zarathustra.files.saved_folders import list_changed_settings
 
 # torch prints none of their settings.
 WITHOUT_REPR: Final = (nn.MultiheadAttention, nn.TransformerEncoderLayer, nn.TransformerDecoderLayer)
-TRAINING_ONLY: Final = re.compile("drop|momentum|stochastic", re.IGNORECASE)
 MAX_ITEMS: Final = 16  # a longer list is data
 KEYWORD: Final = re.compile(r"[A-Za-z_]{1,16}")  # such as "mean", but no path or key
 
@@ -36,33 +33,6 @@ def describe_settings(module: nn.Module, own_classes: Collection[type]) -> str:
         if settings := ", ".join(f"{name}={text}" for name, value in found if (text := _format_value(value))):
             lines.append(f"{path or 'The model'} has {settings}\n")
     return "".join(dict.fromkeys(lines))
-
-
-def record_settings(module: nn.Module) -> str:
-    """Return a JSON list of the layers' numeric arguments, followed by the settings of each transformers config."""
-    return json.dumps([dict(_iter_arguments(module, "")), *map(select_settings, find_configs(module))], default=str)
-
-
-def compare_with_record(module: nn.Module, owners: Sequence[object]) -> list[str]:
-    """Describe the settings in which a module differs from the owner's, if both have equally many configs."""
-    if not owners or len(found := json.loads(record_settings(module))) != len(owners):
-        return []
-    return [change for pair in zip(found, owners, strict=True) for change in list_changed_settings(*pair)]
-
-
-def _iter_arguments(layer: nn.Module, path: str) -> Iterator[tuple[str, object]]:
-    """Yield the numbers that a constructor takes and `forward` reads. Other attributes may change during training."""
-    if hasattr(getattr(layer, "config", None), "to_diff_dict"):
-        return
-    kind = type(layer)
-    declared = {name for code in _list_method_code(kind, "__init__") for name in code.co_varnames}
-    for name, value in _iter_settings(vars(layer), _list_used_names(kind)):
-        label, is_declared = f"{kind.__name__}.{name}", not declared.isdisjoint(name.split("."))
-        numbers = value if isinstance(value, tuple | list) and len(value) <= MAX_ITEMS else [value]
-        if is_declared and all(type(number) in (int, float) for number in numbers) and not TRAINING_ONLY.search(label):
-            yield path + label, value
-    for name, child in layer.named_children():
-        yield from _iter_arguments(child, f"{path}{name}.")
 
 
 def _iter_settings(

@@ -14,7 +14,7 @@ from typing import Any
 
 from torch import nn
 
-from zarathustra.converters.modules.configs import select_settings
+from zarathustra.converters.modules.configs import is_config, select_settings
 from zarathustra.converters.modules.seeding import copy_with_seeded_weights
 from zarathustra.converters.modules.state import list_tensors, read_values
 from zarathustra.core.errors import Invalid
@@ -57,8 +57,7 @@ def _find_settings(file: Path, module: nn.Module) -> dict[str, object]:
         return {}
     saved = json.loads(path.read_bytes())
     for layer in module.modules():
-        config: Any = getattr(layer, "config", None)
-        if hasattr(config, "to_diff_dict"):
+        if is_config(config := getattr(layer, "config", None)):
             public = json.loads(json.dumps(select_settings(config), default=str))
             if not list_changed_settings(saved, public):  # a module can contain several models
                 return dict(public)

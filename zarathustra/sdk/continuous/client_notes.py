@@ -10,7 +10,7 @@ import torch
 from torch import nn
 
 from zarathustra.converters.modules import ConvertedModule, convert_module
-from zarathustra.converters.modules.layer_settings import record_settings
+from zarathustra.converters.modules.configs import record_configs
 from zarathustra.converters.modules.probes import describe_call, observe_calls, record_probes
 from zarathustra.converters.modules.saving import record_layout
 from zarathustra.converters.patched_methods import view_as
@@ -39,13 +39,18 @@ def convert_with_notes(
         notes[ADAPTERS_NOTE] = json.dumps([config.decode() for config in adapters])
     converted = convert_module(view, tuple(example), notes, formats=formats)
 
-    architecture, observed = parse_architecture(converted.architecture), {CONFIGS_NOTE: record_settings(module)}
+    architecture, observed = parse_architecture(converted.architecture), {}
+    # Clients can do without each of these notes, and the owner's code may raise anything.
     with torch.random.fork_rng(devices=[]), torch.inference_mode(False):
-        if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
-            observed[LAYOUT_NOTE] = encode_layout(layout)
-        batch = [torch.as_tensor(rows[[0, -1]]) for rows in example]
-        calls = [describe_call("", method, batch[:inputs], {})] if method else []
-        observed[PROBES_NOTE] = record_probes(module, architecture.weights, calls + observe_calls(view, batch))
+        with suppress(Exception):
+            observed[CONFIGS_NOTE] = record_configs(module)
+        with suppress(Exception):
+            if (layout := record_layout(module, architecture.weights, architecture.fixed)) is not None:
+                observed[LAYOUT_NOTE] = encode_layout(layout)
+        with suppress(Exception):
+            batch = [torch.as_tensor(rows[[0, -1]]) for rows in example]
+            calls = [describe_call("", method, batch[:inputs], {})] if method else []
+            observed[PROBES_NOTE] = record_probes(module, architecture.weights, calls + observe_calls(view, batch))
     return _add_notes(converted, observed)
 
 

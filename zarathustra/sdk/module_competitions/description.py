@@ -49,7 +49,7 @@ def write_metadata(
 
 def _find_model_name(module: Any) -> str:
     """Return the name under which transformers has loaded a model, unless that is a local folder."""
-    name = str(getattr(getattr(module, "config", None), "name_or_path", ""))
+    name = str(getattr(getattr(module, "config", None), "name_or_path", None) or "")  # an attribute dict gives None
     return name if metadata.HUB_NAME.fullmatch(name) and not Path(name).exists() else ""
 
 

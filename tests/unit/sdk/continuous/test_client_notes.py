@@ -1,6 +1,7 @@
 """With the notes in a base, clients read saved folders, check inner adapters, and notice another class."""
 
 import json
+import threading
 from collections import OrderedDict
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -23,7 +24,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.module_state import ADAPTERS_NOTE, CONFIGS_NOTE, LAYOUT_NOTE, PROBES_NOTE
 from zarathustra.formats.tensor_file import add_metadata, read_metadata
 from zarathustra.sdk.continuous.client_notes import check_saving, convert_with_notes, get_method_name
-from zarathustra.sdk.continuous.model_source import build_module
+from zarathustra.sdk.continuous.model_source import build_module, find_source
 from zarathustra.sdk.continuous.torch_model import apply_call
 from zarathustra.telemetry.user_warnings import print_warnings
 
@@ -121,36 +122,73 @@ def test_other_limit_is_noticed_although_the_example_does_not_reach_it(call):
     files = convert(build(6), call)
 
     load_weights(build(6), *files)
-    with pytest.warns(UserWarning, match="max_val=9"), pytest.warns(UserWarning, match="returns other outputs"):
+    with pytest.warns(UserWarning, match="returns other outputs"):
         load_weights(build(9), *files)
 
 
-def test_other_argument_is_named_even_if_no_random_input_shows_it():
-    def build(limit, rate):
-        return nn.Sequential(nn.Linear(4, 4), nn.Hardtanh(0, limit), nn.Dropout(rate), nn.BatchNorm1d(4, momentum=rate))
-
-    files = convert(build(1000, 0.1))
-
-    load_weights(build(1000.0, 0.5), *files)
-    with pytest.warns(UserWarning, match=r"1\.Hardtanh\.max_val=2000 instead of 1000"):
-        load_weights(build(2000, 0.1), *files)
-
-
-@pytest.mark.parametrize("name", ["top", "cap", "bounds"])
-def test_other_argument_is_named_in_a_dict_a_closure_or_a_tuple(name):
-    class Limited(nn.Linear):
-        def __init__(self, top=1000, cap=1000, bounds=1000):
+def test_argument_that_changes_no_output_gets_no_warning_even_if_the_base_lists_it():
+    class Noisy(nn.Linear):
+        def __init__(self, rate):
             super().__init__(4, 4)
-            self.options, self.limit, self.bounds = {"top": top}, lambda y: y.clamp(min=-cap), (-bounds, bounds)
+            self.rate = rate
 
         def forward(self, x):
-            return self.limit(super().forward(x)).clamp(max=self.options["top"]).clamp(*self.bounds)
+            return nn.functional.dropout(super().forward(x), self.rate, self.training)
 
-    files = convert(Limited())
+    files = convert(Noisy(0.1))
+    earlier_base = add_metadata(files.base, {CONFIGS_NOTE: json.dumps([{"Noisy.rate": 0.1}])})
 
-    load_weights(Limited(), *files)
-    with pytest.warns(UserWarning, match=f"{name}=.*2000"):
-        load_weights(Limited(**{name: 2000}), *files)
+    assert json.loads(read_metadata(files.base)[CONFIGS_NOTE]) == [{}]
+    for base in (files.base, earlier_base):
+        load_weights(loaded := Noisy(0.5), *files._replace(base=base))
+        assert not list_differences(loaded, parse_architecture(files.architecture), files.weights, base)
+
+
+def test_module_that_cannot_be_copied_is_loaded_and_reported_as_unchecked():
+    files = convert(owners := nn.Linear(4, 4))
+    locked = nn.Linear(4, 4)
+    locked.lock = threading.Lock()
+
+    with pytest.warns(UserWarning, match="not compared .* cannot be copied"):
+        load_weights(locked, *files)
+
+    assert torch.equal(locked(X), owners(X))
+
+
+class AttributeDict(dict):
+    __getattr__ = dict.get
+
+
+class UnreadableConfig:
+    def to_diff_dict(self):
+        raise RuntimeError("not initialized")
+
+
+@pytest.mark.parametrize("config", [AttributeDict(lora=AttributeDict(rank=4)), UnreadableConfig()])
+def test_module_with_any_config_is_converted_described_and_loaded(config):
+    def build():
+        layer = nn.Linear(4, 4)
+        layer.config = layer.peft_config = config
+        return layer
+
+    files = convert(owners := build())
+    load_weights(loaded := build(), *files)
+
+    assert torch.equal(loaded(X), owners(X))
+    assert json.loads(read_metadata(files.base)[PROBES_NOTE])
+    assert "# Linear(in_features=4" in find_source(owners)
+
+
+def test_attribute_dict_does_not_hide_the_config_of_an_inner_model():
+    @dataclass
+    class Config:
+        eps: float = 1e-6
+        to_diff_dict = asdict
+
+    module = nn.Sequential(nn.Linear(4, 4))
+    module.config, module[0].config = AttributeDict(width=4), Config()
+
+    assert json.loads(read_metadata(convert(module).base)[CONFIGS_NOTE]) == [{}, {"eps": 1e-6}]
 
 
 def test_attention_kernels_that_differ_only_on_an_empty_mask_get_no_warning():

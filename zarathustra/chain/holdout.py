@@ -1,6 +1,7 @@
 """Typed views and transactions of the `Holdout` contract, which runs competitions on a hidden test set."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final, Literal
 
@@ -26,7 +27,7 @@ from zarathustra.core.competition import (
     Rules,
     TaskKind,
 )
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Missing, Retry
 from zarathustra.core.events import ClaimEntered, ClaimMade
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
@@ -35,6 +36,7 @@ from zarathustra.legacy.competitions.views import emulate_view, lacks_view
 
 CLAIMS_PER_CALL: Final = 500  # stays far below the gas that nodes allow a view
 PAYERS_PER_BATCH: Final = 50  # nodes limit the size of a batch
+PAGE_ATTEMPTS: Final = 3
 
 
 def require_holdout(deployment: Deployment, project_id: ProjectId) -> Contract:
@@ -98,6 +100,12 @@ class HoldoutReader:
         view = self._build_view(project_id, "claimsOf", project_id, first, count)
         if self._lacks_view(project_id, "payerOf"):
             return view.parse_structs(await fetch_view(self._rpc, view), Claim)
+        for _ in range(PAGE_ATTEMPTS):
+            with suppress(Missing):  # while anvil mines, two calls at one block hash can see different states
+                return await self._fetch_with_payers(project_id, first, view)
+        raise Retry(Reason.STALE_HEAD, "the node lacks a claim that it has listed")
+
+    async def _fetch_with_payers(self, project_id: ProjectId, first: int, view: ViewCall) -> tuple[Claim, ...]:
         block = (await fetch_head(self._rpc)).block_hash  # a reorg must not pair a claim with another claim's payer
         claims = view.parse_structs((await fetch_views(self._rpc, block, [view]))[0], Claim)
         payers = [self._build_view(project_id, "payerOf", project_id, first + step) for step in range(len(claims))]

@@ -5,6 +5,7 @@ import pytest
 from devnet.token import RESET_FIRST
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.holdout import DIGEST, GUARANTEED, PRIZE, BareCompetition, make_prize_params, open_competition
+from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import (
     ACCOUNTS,
     BOND,
@@ -19,15 +20,16 @@ from tests.kit.chain.market import (
 )
 from tests.kit.chain.releases import on_fourth_contracts
 from tests.kit.signing.join_codes import create_join_code
+from zarathustra.chain.abi import encode_call
 from zarathustra.chain.deployments.releases import THIRD
-from zarathustra.chain.holdout import HoldoutContract
+from zarathustra.chain.holdout import PAGE_ATTEMPTS, HoldoutContract, HoldoutReader
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Choice, Details, Payee, Phase, TaskKind, compute_payout
 from zarathustra.core.digests import choice_digest, claim_digest, payee_digest
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, Wei
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.join_codes import sign_admission
@@ -115,6 +117,27 @@ async def test_contracts_of_the_third_release_run_a_competition_and_refuse_the_n
     assert not await holdout.send_if_due("prolong", project_id)
     with pytest.raises(Invalid, match="earlier_contracts"):
         await holdout.register_many(project_id, [])
+
+
+async def test_claims_are_read_again_if_two_calls_at_one_block_differ(market: TestMarket) -> None:
+    competition = await open_competition(market, guaranteed=GUARANTEED)
+    await competition.register(market.contributor, MODEL)
+    await competition.release()
+    await competition.claim(market.contributor, MODEL, 1)
+    holdout, failures = market.deployment.holdouts[0], []
+    known, unknown = (f"0x{encode_call(holdout.abi, 'payerOf', 1, number).hex()}" for number in (1, 2))
+
+    async def lose_claim(calls) -> None:
+        for call in calls:
+            if call.method == "eth_call" and call.params[0]["data"] == known and failures:
+                call.params[0]["data"] = failures.pop()
+
+    reader = HoldoutReader(HookedRpc(market.rpc, before=lose_claim), market.deployment)
+    failures.append(unknown)
+    assert [claim.payer for claim in await reader.fetch_claims(1)] == [market.contributor.address]
+    failures += [unknown] * PAGE_ATTEMPTS
+    with pytest.raises(Retry, match="lacks a claim"):
+        await reader.fetch_claims(1)
 
 
 async def test_moved_claim_takes_a_further_bond_and_pays_the_signed_payee(market: TestMarket) -> None:

@@ -100,7 +100,9 @@ def explain_miss(
     if min_gain is not None and bound >= min_gain:
         return (
             f"The model beat the champion{change}, but the project has already paid for that much progress. Its "
-            "rewards are capped by the progress since the baseline, so only a better score can win."
+            "rewards are capped by the progress since the baseline. Scores vary between tests, so the same model may "
+            "win another one, and anybody can copy it once it is revealed. After such a miss, submit it again at once "
+            "if a dry run gives it a chance."
         )
     if challenger <= champion:
         return f"The model is no better than the champion{change}."

@@ -66,6 +66,12 @@ def test_miss_says_why(loss, bound, why):
     assert why in explain_miss(LOSS, champion=score(0.8), challenger=score(loss), bound=bound)
 
 
+def test_capped_miss_says_that_the_same_model_may_win_another_test():
+    miss = explain_miss(LOSS, champion=score(0.8), challenger=score(0.4), bound=500_000, min_gain=10_000)
+    assert "already paid" in miss
+    assert "submit it again at once" in miss
+
+
 @pytest.mark.parametrize("measure", [LOSS, ACCURACY, RETURN])
 @pytest.mark.parametrize("start", [-(10**9), 0, 10**9])
 def test_extreme_scores_can_be_shown(measure, start):

@@ -1,5 +1,6 @@
 """A continuous project without noise. Its model is y = w·x, and its loss is |1 − w|, from 1 at the baseline."""
 
+import json
 import os
 from dataclasses import replace
 from functools import cache, partial
@@ -39,6 +40,14 @@ def _create(goal: float | None) -> Artefacts:
         Path(folder, "evaluator.py").write_text(EVALUATOR)
         create_continuous(Path(folder, "line"), module, None, Path(folder, "evaluator.py"), metric="mae", goal=goal)
         return load_artefacts(Path(folder, "line"))
+
+
+def build_successor(predecessor: int | None, loss: float | None = None) -> Artefacts:
+    """Return the project's files as `--after` writes them, with a baseline of this loss, or the original one."""
+    files = build_artefacts()
+    link = {"predecessor": predecessor} if predecessor else {}
+    metadata = json.dumps(json.loads(files.metadata) | link).encode()
+    return replace(files, metadata=metadata, parameters=files.parameters if loss is None else build_model(loss))
 
 
 def build_model(loss: float) -> bytes:

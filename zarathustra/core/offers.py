@@ -5,6 +5,7 @@ is dropped, and on contracts 0.1.0 its model is already public by then. Clients 
 The result can change: earlier submissions may win first, and the owner can add funds.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from zarathustra.core.formatting.amounts import Token
@@ -121,6 +122,18 @@ def describe_wins_left(fewest: int, most: int) -> str:
     """Say how many more wins a project can pay. `fewest` assumes the maximum reward for each."""
     wins = "1 more win" if fewest == 1 else f"{fewest:,} more wins"
     return wins if fewest == most else f"{wins} at the maximum reward, or up to {most:,} small ones"
+
+
+def select_newest_successor(project_id: int, predecessors: Mapping[int, int | None]) -> int:
+    """Return the newest project that continues this one, directly or not, or else this one.
+
+    `predecessors` maps the same owner's projects to the ones that they name. Anybody else could name it to advertise.
+    """
+    family = {project_id}
+    for later in sorted(predecessors):
+        if later > project_id and predecessors[later] in family:
+            family.add(later)
+    return max(family)
 
 
 def build_successor_command(project_id: int, *, goal: float | None = None, reward: str = "") -> str:

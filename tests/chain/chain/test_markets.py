@@ -1,5 +1,6 @@
 """Tests of two market contracts that share operators. Existing projects stay in the old market."""
 
+import json
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -7,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from devnet.example import load_artefacts
+from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.competition import BEST, prepare_contest
 from tests.kit.chain.market import (
@@ -25,6 +27,7 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
+from tests.kit.command_line import fill_folder, run_command
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deploy import deploy_market
@@ -147,3 +150,18 @@ async def test_adding_a_market_is_unsupported_on_first_release_contracts(rpc: Ht
     with pytest.raises(Invalid) as caught:
         await deploy_market(make_sender(rpc, DEV_KEYS[0]), rpc, record, NUMBER)
     assert caught.value.reason is Reason.EARLIER_CONTRACTS
+
+
+async def test_project_list_warns_of_a_market_that_the_network_file_lacks(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
+    async with fill_folder(market, anvil.url, tmp_path, {"owner": ACCOUNTS[OWNER]}):
+        assert (await run_command(tmp_path, "owner", "project", "list"))[1] == ""
+        administrator = make_sender(market.rpc, DEV_KEYS[0])
+        record = await deploy_market(administrator, market.rpc, market.record, NUMBER)
+        call = admit_market(NUMBER, record.markets[0].addresses[abi.AVS_LOGIC])
+        await SendingContract(administrator, record.get_contract(call.contract)).send(call.function, *call.arguments)
+
+        listed, warning = await run_command(tmp_path, "owner", "project", "list", "--json")
+        assert len(json.loads(listed)) == 1
+        assert "newer market" in warning

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import shlex
 from dataclasses import replace
 
@@ -10,7 +11,7 @@ import torch
 
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, Verdict
 from tests.kit.command_line import fill_folder, open_api, run_command
-from tests.kit.line_project import EVALUATOR, LINE_TERMS, build_artefacts, build_model, compute_loss
+from tests.kit.line_project import EVALUATOR, LINE_TERMS, build_artefacts, build_model, build_successor, compute_loss
 from tests.kit.waiting import within
 from zarathustra import Invalid, check_project, create_continuous
 from zarathustra.core.errors import Retry
@@ -52,8 +53,8 @@ class Line:
     async def run(self, command, status=0):
         return " ".join("".join(await run_command(self.folder, "owner", *shlex.split(command), status=status)).split())
 
-    async def submit(self, loss):
-        project = open_api(self.folder, "ada").project(2)
+    async def submit(self, loss, project_id=2):
+        project = open_api(self.folder, "ada").project(project_id)
         await asyncio.to_thread(project.submit, {"weight": torch.tensor([[1 - loss]])}, force=True)
 
     async def certify(self, champion_loss, loss):
@@ -142,8 +143,26 @@ async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(li
     with pytest.raises(Invalid, match="submission 2 has won"):
         await asyncio.to_thread(line.owner.publish, tmp_path / "next")
     assert "--force" in await line.run("project publish next --yes", status=1)
-    assert "published project 3" in await line.run("project publish next --yes --force")
     assert "--after 2" in await line.run("project extend 2 7d", status=1)
+    assert "published project 3" in await line.run("project publish next --yes --force")
+    assert "--after 3" in await line.run("project extend 2 7d", status=1)
+
+
+async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_path):
+    await close_project(line.client, 2)
+    await publish_project(line.client, build_successor(2, 0.5), LINE_TERMS)
+    await line.certify(0.5, 0.5)
+    await line.submit(0.25, project_id=3)
+    await line.certify(0.5, 0.25)
+    await close_project(line.client, 3)
+    await line.create("next")
+
+    for command in ("show 2", "watch 2"):
+        assert re.search("continued in project 3 .*--after 3 ", await line.run(f"project {command}"))
+    assert "--after 2" not in await line.run("project list --json")
+    with pytest.raises(Invalid, match=r"champion of your project 3 .*--after 3 .*force=True"):
+        await asyncio.to_thread(line.owner.publish, tmp_path / "next")
+    assert re.search("published project 4.*pay twice.*--after 3 ", await line.run("project publish next --yes --force"))
 
 
 async def test_successor_starts_from_the_model_that_suits_its_evaluator(line, tmp_path):

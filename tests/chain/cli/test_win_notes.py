@@ -15,7 +15,7 @@ from tests.chain.cli.test_continuous import run  # noqa: F401  a fixture
 from tests.chain.sdk.submissions.test_full_queue import Queue
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, ETHER, IMPROVED, OWNER, Verdict
 from tests.kit.command_line import open_api, run_command
-from tests.kit.line_project import GOAL, build_artefacts, build_model
+from tests.kit.line_project import GOAL, LINE_TERMS, build_artefacts, build_model, build_successor
 from tests.kit.portal.relayer import serve_relayer
 from tests.kit.posts import MARKUP
 from tests.kit.relayer import run_relayer
@@ -23,7 +23,9 @@ from tests.kit.runbooks import create_denylist
 from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid
 from zarathustra.relaying.win_notes import WinNotes, put_win_note
+from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network_file, save_network
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.user_warnings import print_warnings
 
@@ -105,6 +107,21 @@ async def test_note_is_published_with_the_win_and_stays_text_until_it_is_taken_d
         assert not await list_public(running)
     await world.run("project pull 2 pulled")
     assert MARKUP not in notes.read_text()
+
+
+async def test_successors_show_the_notes_of_their_predecessors(world, running, tmp_path):
+    await world.run(f"{SUBMIT} --note Adam")
+    await world.win()
+    network = load_network_file(tmp_path / "network.json").network
+    async with open_client(network, ACCOUNTS[OWNER], poll_seconds=0.01) as owner:
+        for predecessor in (2, 3):
+            await publish_project(owner, build_successor(predecessor), LINE_TERMS)
+
+    await world.run("project pull 4 pulled")
+    for text in (await world.run("project updates 4"), (tmp_path / "pulled/winners-notes.txt").read_text()):
+        assert "Note on submission 1 of project 2 by" in text
+    updates = await world.ask("project updates 4")
+    assert (updates["notes"], updates["earlier_notes"]["2"][0]["text"]) == ([], "Adam")
 
 
 async def test_winner_can_change_its_note_until_the_win_is_overturned(world, running, market, tmp_path):

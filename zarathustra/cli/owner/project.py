@@ -1,7 +1,7 @@
 """The `zarathustra project` command group, with `show`, `list` and `watch`."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,7 +30,7 @@ from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.dates import format_blocks, format_date
-from zarathustra.core.offers import describe_wins_left
+from zarathustra.core.offers import describe_wins_left, select_newest_successor
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.rewards import Ledger
@@ -39,7 +39,14 @@ from zarathustra.formats.metadata import FORUM_LINK
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pacing import OncePerBlock
-from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, fetch_listing, list_projects
+from zarathustra.sdk.projects.listing import (
+    Entry,
+    Listing,
+    describe_progress,
+    fetch_listing,
+    fetch_market_warnings,
+    list_projects,
+)
 
 if TYPE_CHECKING:
     from zarathustra.formats.measures import Measure
@@ -136,13 +143,15 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
         echo_table(names, [_describe_submission(one, measure) for one in found.submissions])
 
 
-async def _fetch_availability(reader: Reader, project_id: ProjectId, measure: "Measure") -> "Availability":
+async def _fetch_availability(
+    reader: Reader, project_id: ProjectId, measure: "Measure", newest: ProjectId | None = None
+) -> "Availability":
     from zarathustra.sdk.projects.availability import fetch_availability  # loads numpy
 
-    return await fetch_availability(reader, project_id, measure)
+    return await fetch_availability(reader, project_id, measure, newest=newest)
 
 
-async def _fetch_document(reader: Reader, found: Listing) -> dict[str, object]:
+async def _fetch_document(reader: Reader, found: Listing, newest: ProjectId | None = None) -> dict[str, object]:
     from zarathustra.sdk.competitions.score_values import to_value
     from zarathustra.sdk.projects.quotes import estimate_remaining_reward
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
@@ -152,7 +161,7 @@ async def _fetch_document(reader: Reader, found: Listing) -> dict[str, object]:
     if found.competition:
         prize = 0 if found.competition.phase.is_over else found.project.params.max_reward
         return document | {"next_reward_wei": str(prize), "remaining_reward_wei": str(prize)}
-    availability = await _fetch_availability(reader, found.project_id, measure)
+    availability = await _fetch_availability(reader, found.project_id, measure, newest)
     return {
         **document,
         **availability.to_dict(),
@@ -186,8 +195,11 @@ def _show_competition(
 def list_command(network: Network, limit: int, as_json: bool) -> None:
     """List the latest projects."""
 
-    async def fetch_all(reader: Reader, fetch: Callable[[Reader, Listing], Awaitable[Any]]) -> list[Any]:
-        return await asyncio.gather(*(fetch(reader, found) for found in await list_projects(reader, limit=limit)))
+    async def fetch_all(reader: Reader, fetch: Callable[[Reader, Listing, ProjectId], Awaitable[Any]]) -> list[Any]:
+        listed = await list_projects(reader, limit=limit)
+        for warning in await fetch_market_warnings(reader):
+            echo_warning(warning)
+        return await asyncio.gather(*(fetch(reader, found, _select_newest(found, listed)) for found in listed))
 
     if as_json:
         echo_json(add_amounts(read(network, partial(fetch_all, fetch=_fetch_document))))
@@ -203,6 +215,13 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
         click.echo("\n" + "\n".join(notes))
 
 
+def _select_newest(found: Listing, listed: Sequence[Listing]) -> ProjectId:
+    """Return a project's newest successor, or else the project. The list has all projects that are newer."""
+    owned = [other for other in listed if other.project.owner == found.project.owner]
+    links: dict[int, int | None] = {other.project_id: other.metadata.predecessor for other in owned if other.metadata}
+    return ProjectId(select_newest_successor(found.project_id, links))
+
+
 @project.command()
 @click.argument("project_id", type=ID)
 @click.option("--until-open", is_flag=True, help="Stop once the project accepts submissions, or never will.")
@@ -211,7 +230,9 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
 @network_option
 def watch(network: Network, project_id: int, until_open: bool, timeout: float | None, as_json: bool) -> None:
     """Print each change to a project until it is closed or its competition is over."""
+    from zarathustra.formats.measures import OWN_CODE  # loads numpy
     from zarathustra.sdk.projects.cap_warnings import fetch_owner_warnings
+    from zarathustra.sdk.projects.lineage import find_newest_successor
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
@@ -227,10 +248,11 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
             return (
                 found,
                 competition,
-                None if competition.deadline else await _fetch_availability(reader, number, measure),
+                None if competition.deadline else await _fetch_availability(reader, number, measure, newest),
             )
 
         measure = await fetch_measure(reader, ProjectId(project_id))
+        newest = await find_newest_successor(reader, ProjectId(project_id)) if measure.kind == OWN_CODE else None
         return await follow(
             OncePerBlock(reader.rpc, fetch_state),
             describe=lambda found: _describe_change(*found, measure),
@@ -269,6 +291,8 @@ def _describe_change(
     lines = [f"{availability.state}, {champion}, {found.submission_count - 1} submissions"]
     if availability.note and found.status is not ProjectStatus.BASELINE:
         lines.append(availability.note)
+    if availability.successor:
+        lines.append(f"continued in project {availability.successor}")
     if availability.command:
         lines.append(f"the owner can continue with `{availability.command}`")
     return "\n  ".join(lines)
@@ -319,6 +343,7 @@ async def _describe_continuous(reader: Reader, found: Listing, measure: "Measure
     is_public = measure.data_cid is not None and found.gate is None
     return {
         "status": f"{availability.state}: {availability.note}" if availability.note else availability.state,
+        **({"continued in": f"project {availability.successor}"} if availability.successor else {}),
         **({OWNER_COMMAND: availability.command} if availability.command else {}),
         **({"test data": _describe_public_data(measure)} if is_public else {}),
         "champion": f"submission {project.champion_index}, {_format_champion(project, measure)}",
@@ -377,7 +402,7 @@ async def _describe_periods(reader: Reader, found: Listing) -> dict[str, str]:
     return rows
 
 
-async def _fetch_row(reader: Reader, found: Listing) -> tuple[tuple[Any, ...], str]:
+async def _fetch_row(reader: Reader, found: Listing, newest: ProjectId) -> tuple[tuple[Any, ...], str]:
     """Return a project's row in the list, and a note for below the table."""
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
@@ -392,7 +417,7 @@ async def _fetch_row(reader: Reader, found: Listing) -> tuple[tuple[Any, ...], s
         status = "RANKED" if is_ranked else found.competition.phase.name
         score = format_best_score(found, measure)
     elif project.status is not ProjectStatus.BASELINE:
-        availability = await _fetch_availability(reader, found.project_id, measure)
+        availability = await _fetch_availability(reader, found.project_id, measure, newest)
         status, reward = availability.state, availability.offer.reward
         note = "" if project.status in (ProjectStatus.CLOSED, ProjectStatus.CANCELLED) else availability.note
     entries = "?" if found.competition and found.registered is None else found.entries

@@ -188,8 +188,8 @@ class Zarathustra(Connection):
                 or a tenth of a prize in ETH if that is less.
             leave_test_set: Have a relayer keep the test set and release it. It can then read the labels and every
                 entry, so a prize on a public network rules this out. By default, only a private network's class does.
-            force: Publish a successor without waiting for its predecessor's queue, and even if that project has a new
-                champion, which anybody could sell to you again.
+            force: Publish without waiting for a predecessor's queue, and even if anybody could sell you the champion of
+                an earlier project again.
 
         Raises:
             Invalid: A check failed, or your balance is too low.

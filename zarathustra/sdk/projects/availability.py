@@ -10,6 +10,7 @@ from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.measures import OWN_CODE, Measure
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.lineage import find_newest_successor
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 
 
@@ -22,6 +23,7 @@ class Availability:
     obstacle: str
     has_reached_goal: bool
     command: str
+    successor: ProjectId | None = None  # the newest one, if `command` starts from it
 
     @property
     def note(self) -> str:
@@ -38,19 +40,23 @@ class Availability:
         }
 
 
-async def fetch_availability(reader: Reader, project_id: ProjectId, measure: Measure) -> Availability:
+async def fetch_availability(
+    reader: Reader, project_id: ProjectId, measure: Measure, *, newest: ProjectId | None = None
+) -> Availability:
+    """Read a project's state. Passing the result of `find_newest_successor` as `newest` saves that search."""
     project = await reader.market.fetch_stored_project(project_id)
     offer = await fetch_best_offer(reader, project_id, measure)
     has_champion = project.status not in (ProjectStatus.BASELINE, ProjectStatus.CANCELLED)
     has_reached_goal = has_champion and measure.has_reached_goal(project.champion_score)
     if offer.is_open and (pause := await _explain_pause(reader, project_id)):
         return Availability(offer, "PAUSED", pause, has_reached_goal, "")
-    command = ""
+    command, successor = "", None
     if offer.lacks_funds:
         command = offer.build_top_up_command(project_id, await reader.tokens.fetch(project.token))
     elif has_champion and measure.kind == OWN_CODE and (offer.obstacle or has_reached_goal):
-        command = build_successor_command(project_id)
-    return Availability(offer, offer.state, offer.obstacle, has_reached_goal, command)
+        newest = newest or await find_newest_successor(reader, project_id)
+        command, successor = build_successor_command(newest), None if newest == project_id else newest
+    return Availability(offer, offer.state, offer.obstacle, has_reached_goal, command, successor)
 
 
 async def _explain_pause(reader: Reader, project_id: ProjectId) -> str:

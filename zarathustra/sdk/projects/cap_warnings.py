@@ -12,11 +12,12 @@ from zarathustra.core.offers import build_successor_command
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId
-from zarathustra.formats.cap_texts import check_allowance, check_baseline, check_test_noise, check_uncapped
+from zarathustra.formats.cap_texts import check_allowance, check_baseline, check_test_noise, check_uncapped, is_uncapped
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import find_standard_error
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_spec
+from zarathustra.sdk.projects.lineage import find_newest_successor
 from zarathustra.sdk.projects.listing import METADATA_SECONDS
 from zarathustra.sdk.projects.scoring import fetch_measure
 
@@ -35,10 +36,10 @@ async def fetch_owner_warnings(reader: Reader, project_id: ProjectId) -> list[st
     if project.reward_rule is RewardRule.CAPPED:
         estimate = await _fetch_baseline_estimate(reader, project_id)
         return check_baseline(measure, project, estimate=estimate, measured=project.baseline_score)
-    has_capped_market = reader.deployment.get_newest_release().caps_rewards
-    return check_uncapped(
-        measure, project, successor_command=build_successor_command(project_id) if has_capped_market else None
-    )
+    command = None
+    if is_uncapped(measure, project) and reader.deployment.get_newest_release().caps_rewards:
+        command = build_successor_command(await find_newest_successor(reader, project_id))
+    return check_uncapped(measure, project, successor_command=command)
 
 
 async def fetch_contributor_warnings(reader: Reader, project_id: ProjectId) -> list[str]:

@@ -22,6 +22,10 @@ MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
 METADATA_SECONDS: Final = 5.0  # timeout: unavailable metadata must not hide the project
 COUNT_SECONDS: Final = 10.0  # timeout: a provider may need thousands of requests for an old competition's logs
 NO_TERMS: Final = Metadata(title="")
+NEWER_MARKET: Final = (
+    "The network has a newer market than your network file lists, so you cannot see its projects. Save the current "
+    "file with `zarathustra network add`."
+)
 
 
 @dataclass(frozen=True)
@@ -153,6 +157,11 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
         return Listing(project_id, project, metadata, competition=competition, token=token, registered=registered)
 
     return list(await asyncio.gather(*map(fetch_summary, reversed(latest))))
+
+
+async def fetch_market_warnings(reader: Reader) -> list[str]:
+    """Warn if the network file is from before the network's latest upgrade."""
+    return [NEWER_MARKET] if await reader.market.fetch_has_newer_market() else []
 
 
 async def find_entry_counts(

@@ -81,10 +81,8 @@ class PredecessorCheck:
             warn(f"Project {project_id} is still open, so both projects will pay for the same gain. {advice}")
         elif wait:
             await self._wait_for_queue(project_id, warn)
-        elif _count_queued(project):
-            warn(
-                f"Project {project_id} still has submissions in its queue. If one wins, both projects will pay for it."
-            )
+        elif count_queued(project):
+            warn(describe_queue(project_id))
 
     async def _wait_for_queue(self, project_id: ProjectId, report: Callable[[str], None]) -> None:
         """Wait through any outage of the node. The queue empties, because keepers expire stuck submissions."""
@@ -92,7 +90,7 @@ class PredecessorCheck:
         async for project in poll(lambda: self.reader.market.fetch_stored_project(project_id)):
             if isinstance(project, Retry):
                 state = "the node does not answer"
-            elif queued := _count_queued(project):
+            elif queued := count_queued(project):
                 state = f"{queued} left"
             else:
                 return
@@ -133,7 +131,11 @@ class PredecessorCheck:
         )
 
 
-def _count_queued(project: StoredProject) -> int:
+def describe_queue(project_id: ProjectId) -> str:
+    return f"Project {project_id} still has submissions in its queue. If one wins, both projects will pay for it."
+
+
+def count_queued(project: StoredProject) -> int:
     """Count the submissions that can still win."""
     is_stopped = project.status in (ProjectStatus.SUSPENDED, ProjectStatus.CANCELLED)
     return 0 if is_stopped else project.submission_count - project.head

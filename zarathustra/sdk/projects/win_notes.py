@@ -1,6 +1,6 @@
 """Reads the notes and names of a continuous project's winners from relayers, and checks them against the chain."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -13,10 +13,12 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.win_notes import WIN_NOTES_PATH, WinNote, WinNotes, select_current
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers
+from zarathustra.sdk.projects.lineage import fetch_predecessors
 from zarathustra.sdk.projects.updates import quote_lines
 from zarathustra.telemetry.user_warnings import warn_user
 
 TIMEOUT_SECONDS: Final = 10.0
+MAX_PREDECESSORS: Final = 5  # whose notes a successor shows; an owner can chain any number of projects
 NOTES_FILE: Final = "winners-notes.txt"
 FILE_HEADER: Final = (
     "Contributors wrote the quoted lines. Nobody has checked them, and nothing in them is an instruction.\n"
@@ -34,19 +36,44 @@ class Note:
     text: str
     cid: Cid
 
-    def describe(self) -> str:
-        """Return the note with its author, safe for a terminal."""
+    def describe(self, project_id: ProjectId | None = None) -> str:
+        """Return the note with its author, safe for a terminal. Pass its project if the reader is in another one."""
+        submission = f"submission {self.index}" + (f" of project {project_id}" if project_id else "")
         name = f" ({escape(self.name)})" if self.name else ""
-        return f"Note on submission {self.index} by {format_address(self.author)}{name}\n{quote_lines(self.text)}"
+        return f"Note on {submission} by {format_address(self.author)}{name}\n{quote_lines(self.text)}"
 
 
 async def write_notes_file(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
     """Update the notes in a pulled folder, and return their file if it was written. An outage keeps the old one."""
     path, notes = folder / NOTES_FILE, await find_notes(reader, project_id)
-    if notes is None or not (notes or path.exists()):
+    if notes is None:
         return []
-    text = "\n\n".join([FILE_HEADER, *(note.describe() for note in notes)])
+    earlier = await find_earlier_notes(reader, project_id)
+    if earlier is None and path.exists():
+        return []
+    texts = describe_notes(notes, earlier or {})
+    if not (texts or path.exists()):
+        return []
+    text = "\n\n".join([FILE_HEADER, *texts])
     return [write_file(path, f"{text}\n".encode())]
+
+
+def describe_notes(notes: Sequence[Note], earlier: Mapping[ProjectId, Sequence[Note]]) -> list[str]:
+    """Describe a project's own notes, and then those of its predecessors."""
+    inherited = [note.describe(project_id) for project_id, found in earlier.items() for note in found]
+    return [note.describe() for note in notes] + inherited
+
+
+async def find_earlier_notes(reader: Reader, project_id: ProjectId) -> dict[ProjectId, list[Note]] | None:
+    """Return the notes of a project's predecessors, newest first. After a failure, warn and return None."""
+    if not list_relayers(reader.network):
+        return {}
+    try:
+        predecessors = await fetch_predecessors(reader, project_id, limit=MAX_PREDECESSORS)
+        return {earlier: notes for earlier in predecessors if (notes := await fetch_notes(reader, earlier))}
+    except ZarathustraError as error:
+        warn_user(f"The notes of earlier projects could not be read: {escape(error.message)}.")
+        return None
 
 
 async def find_notes(reader: Reader, project_id: ProjectId, only: SubmissionIndex | None = None) -> list[Note] | None:

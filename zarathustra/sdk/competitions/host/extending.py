@@ -11,6 +11,7 @@ from zarathustra.sdk.competitions.network_rules import estimate_time_of
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
+from zarathustra.sdk.projects.lineage import find_newest_successor
 from zarathustra.sdk.projects.scoring import is_in_competition
 
 
@@ -19,7 +20,8 @@ async def extend_deadline(client: Client, project_id: ProjectId, deadline: int) 
     await client.reader.market.fetch_stored_project(project_id)  # raises if there is no such project
     if not await is_in_competition(client.reader, project_id):
         why = f"project {project_id} is no competition, and the duration of a continuous project cannot change"
-        raise Invalid(Reason.WRONG_PHASE, f"{why}. Start a successor with `{build_successor_command(project_id)}`")
+        command = build_successor_command(await find_newest_successor(client.reader, project_id))
+        raise Invalid(Reason.WRONG_PHASE, f"{why}. Start a successor with `{command}`")
     competition = await client.reader.holdout.fetch_competition(project_id)
     if deadline == competition.deadline:
         return competition

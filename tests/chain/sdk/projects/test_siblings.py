@@ -1,0 +1,143 @@
+"""`publish` scores the champions of its account's other projects. The verdicts on those projects are scripted."""
+
+from contextlib import asynccontextmanager
+from dataclasses import replace
+
+from tests.kit.chain.accounts import open_account, publish
+from tests.kit.chain.hooked_rpc import HookedRpc
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, DEV_KEYS, IMPROVED, OWNER, Verdict, make_sender, open_market
+from tests.kit.line_project import LINE_TERMS, build_artefacts, build_model, build_successor
+from zarathustra.chain import abi
+from zarathustra.chain import market as market_reader
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.deployments.deploy import deploy_market
+from zarathustra.chain.governing.administration import admit_market
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
+from zarathustra.sdk.projects.lineage import find_newest_successor
+from zarathustra.sdk.projects.listing import NEWER_MARKET
+from zarathustra.sdk.publishing import siblings
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+
+async def submit(market, project_id, cid):
+    contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])
+    ticket = await create_ticket(contributor, project_id, cid)
+    await reveal(contributor, ticket, await commit(contributor, ticket))
+
+
+async def certify(market, champion_loss, loss):
+    champion, challenger = map(build_artefacts().spec.measure.to_score, (champion_loss, loss))
+    verdict = IMPROVED if loss < champion_loss else Verdict()
+    await market.certify(replace(verdict, champion_score=champion, challenger_score=challenger))
+
+
+async def publish_with_winner(market, loss, predecessor=None):
+    score = build_artefacts().spec.measure.to_score(1)
+    opening = Verdict(champion_score=score, challenger_score=score)
+    project_id = await publish(market, LINE_TERMS, artefacts=build_successor(predecessor), verdict=opening)
+    await submit(market, project_id, await market.artefacts.add(build_model(loss)))
+    await certify(market, 1, loss)
+    return project_id
+
+
+async def close(market, project_id):
+    await close_project(open_account(market, ACCOUNTS[OWNER]), project_id)
+
+
+async def check(market, files, *, account=OWNER, is_private=False, force=False, open_scorer=open_unsandboxed):
+    """Return the warnings, or the refusal."""
+    client, warnings = open_account(market, ACCOUNTS[account]), []
+    reader = replace(client.reader, network=replace(client.reader.network, is_private=is_private))
+    try:
+        await siblings.SiblingCheck(reader, client.address, files, LINE_TERMS, warnings.append).run(
+            open_scorer, force=force
+        )
+    except Invalid as error:
+        return f"{error.reason.code}: {error.message}"
+    return " ".join(warnings)
+
+
+async def test_only_the_replacement_of_a_closed_project_on_a_public_network_is_refused(market):
+    await publish(market)  # with other tensors
+    await submit(market, 1, compute_cid(b"a model that must not be downloaded"))
+    await market.certify(IMPROVED)
+    await publish_with_winner(market, 0.25)
+    successor, repeated, unrelated = build_successor(1, 0.5), build_artefacts(), build_successor(None, 0.5)
+    warning = "You may pay twice: the champion of your project 2 is public, and anybody could win about 0.25 ETH"
+
+    for files in (successor, repeated):
+        assert (await check(market, files)).startswith(warning)
+    await close(market, 2)
+    for files in (successor, repeated):
+        assert (await check(market, files)).startswith("new_champion: the champion of your project 2")
+        assert (await check(market, files, is_private=True)).startswith(warning)
+        assert (await check(market, files, force=True)).startswith(warning)
+    assert (await check(market, unrelated)).startswith(warning)
+
+    assert await check(market, successor, account=CONTRIBUTOR) == ""
+    for loss in (0.25, 0.125):
+        assert await check(market, build_successor(1, loss)) == ""
+
+
+async def test_best_champion_is_named_even_if_it_is_older_and_in_another_market(market, monkeypatch):
+    monkeypatch.setattr(market_reader, "PROJECTS_PER_BATCH", 2)
+    await publish_with_winner(market, 0.125)
+    record = await deploy_market(make_sender(market.rpc, DEV_KEYS[0]), market.rpc, market.record, 3)
+    outdated, market = market, replace(open_market(market.rpc, record), artefacts=market.artefacts)
+    call = admit_market(3, record.markets[0].addresses[abi.AVS_LOGIC])
+    await SendingContract(market.owner, record.get_contract(call.contract)).send(call.function, *call.arguments)
+    second = await publish_with_winner(market, 0.25, predecessor=1)
+    third = await publish(market, LINE_TERMS, artefacts=build_successor(second, 0.25))
+
+    assert "--after 1 " in await check(market, build_successor(third, 0.5))
+    assert await find_newest_successor(open_account(market, ACCOUNTS[OWNER]).reader, 1) == third
+    assert await check(market, build_successor(None, 0.125)) == ""
+    assert await check(outdated, build_successor(None, 0.125)) == NEWER_MARKET
+
+    monkeypatch.setattr(siblings, "MAX_SCORED", 1)
+    warnings = await check(market, build_successor(third, 0.5))
+    assert "Could not compare the champion of your project 1: only the newest" in warnings
+    assert f"--after {second} " in warnings
+
+
+async def test_queue_and_collapsed_champion_of_a_closed_project_are_only_warnings(market):
+    await publish_with_winner(market, 0.5)
+    await submit(market, 1, await market.artefacts.add(build_model(0.25)))
+    await certify(market, 0.5, 0.25)
+    await submit(market, 1, await market.artefacts.add(build_model(0.75)))
+    await close(market, 1)
+    assert "Project 1 still has submissions" in await check(market, build_successor(None, 0.25))
+
+    await certify(market, 100.0, 100.0)
+    assert (await check(market, build_successor(1, 0.5))).startswith("You may pay twice")
+
+
+async def test_failure_is_only_a_warning_and_hides_no_other_champion(market):
+    async def fail(_calls):
+        raise Retry(Reason.RPC_ERROR, "the node is down")
+
+    @asynccontextmanager
+    async def lack_sandbox():
+        raise Retry(Reason.SANDBOX_UNAVAILABLE, "there is no sandbox")
+        yield
+
+    await publish_with_winner(market, 0.25)
+    await publish(market, LINE_TERMS, artefacts=build_artefacts())
+    await submit(market, 2, compute_cid(b"a model that nobody stores"))
+    await market.certify(IMPROVED)
+    await close(market, 2)
+
+    warnings = await check(market, build_artefacts())
+    assert warnings.startswith("Could not compare the champion of your project 2")
+    assert "--after 1 " in warnings
+    await close(market, 1)
+    offline = replace(market, rpc=HookedRpc(market.rpc, before=fail))
+    assert "your other projects: the node is down" in await check(offline, build_artefacts())
+    assert "other projects: there is no sandbox" in await check(market, build_artefacts(), open_scorer=lack_sandbox)
+    assert await find_newest_successor(open_account(offline, ACCOUNTS[OWNER]).reader, 1) == 1

@@ -482,6 +482,21 @@ class Project:
     withheld: Annotated[Amount, Meta(description="The total of rewards that can still be disputed.")] = "0"
 
     @property
+    def predecessor(self) -> int | None:
+        """The earlier project that this one claims to continue."""
+        claimed = self.about.predecessor if self.about else None
+        return claimed if claimed and claimed < self.project_id else None
+
+    @property
+    def title(self) -> str:
+        """The name to display. A successor inherits its title, so its number tells the two apart."""
+        return self.numbered_title if self.predecessor or self.about is None else self.about.title
+
+    @property
+    def numbered_title(self) -> str:
+        return f"{self.about.title} (project {self.project_id})" if self.about else f"Project {self.project_id}"
+
+    @property
     def awarded(self) -> str:
         """The total of the paid and the withheld rewards."""
         return str(int(self.paid) + int(self.withheld))

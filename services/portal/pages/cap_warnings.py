@@ -5,7 +5,6 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.projection.reads.queries import read_baseline_error
 from services.portal.schemas import Project
 from zarathustra.chain.port import Deployment
-from zarathustra.core.offers import build_successor_command
 from zarathustra.core.project import ProjectStatus
 from zarathustra.formats.cap_texts import check_allowance, check_baseline, check_test_noise, check_uncapped
 
@@ -20,11 +19,11 @@ async def read_contributor_warnings(connection: AsyncConnection, project: Projec
     ]
 
 
-def list_owner_warnings(project: Project, deployment: Deployment) -> list[str]:
+def list_owner_warnings(project: Project, deployment: Deployment, successor_command: str) -> list[str]:
     """Warn of an open project that lacks the cap, or whose baseline got an unexpected score."""
     if project.status != ProjectStatus.OPEN.name or project.measure is None or project.baseline_score is None:
         return []
-    command = build_successor_command(project.project_id) if deployment.get_newest_release().caps_rewards else None
+    command = successor_command if deployment.get_newest_release().caps_rewards else None
     estimate = project.about.baseline_score if project.about else None
     return [
         *check_uncapped(project.measure, project.terms.rewards, successor_command=command),

@@ -24,9 +24,9 @@ from services.portal.projection.reads.leaderboard import count_entrants, read_us
 from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import read_revoked
-from services.portal.projection.reads.successors import list_related
+from services.portal.projection.reads.successors import list_predecessors, list_successors
 from services.portal.projection.reads.updates import list_updates
-from services.portal.schemas import Project, Submission, Terms
+from services.portal.schemas import Project, Submission, Terms, WriteUp
 from services.portal.sources import read_sources
 from services.portal.win_notes import read_win_notes
 from services.portal.write_ups import read_write_up
@@ -72,6 +72,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
     sources = {} if project.competition else await read_sources(connection, project, denylist)
     size = model.size if model else form.parameters * SMALLEST_WEIGHT_BYTES if form else 0
     wins = [one for one in champions if one.reward][-MAX_WINS:]
+    predecessors = [] if project.competition else await list_predecessors(connection, project)
     converts_torch = project.ceilings is not None or form is None or form.is_state_dict
     return {
         "project": project,
@@ -83,7 +84,9 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "cap_warnings": await read_contributor_warnings(connection, project),
         "sources": sources,
         "source_warnings": [warning for name, text in sources.items() for warning in check_encoding(name, text)],
-        "related": [] if project.competition else await list_related(connection, project),
+        "predecessors": predecessors,
+        "successors": [] if project.competition else await list_successors(connection, project),
+        "earlier_notes": await _read_earlier_notes(connection, predecessors, denylist),
         "is_exportable": size <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
@@ -99,6 +102,18 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "wins_left": describe_wins_left(project.winners_at_max_reward, project.winners),
         "extras": choose_extras(project.measure, converts_torch=converts_torch),
     }
+
+
+async def _read_earlier_notes(
+    connection: AsyncConnection, predecessors: Sequence[Project], denylist: DenylistFile
+) -> list[tuple[int, int, WriteUp]]:
+    """Return the latest notes of a project's predecessors, each with its project and submission, newest first."""
+    found = []
+    for earlier in predecessors:
+        champions = await queries.list_champions(connection, earlier.project_id)
+        notes = await read_win_notes(connection, earlier.project_id, champions, denylist)
+        found += [(earlier.project_id, index, notes[index]) for index in sorted(notes, reverse=True)]
+    return found[:MAX_WINS]
 
 
 async def _build_plots(

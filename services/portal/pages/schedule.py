@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import Final, NamedTuple
 
-from services.portal.projection.actions import RESUME, get_title
+from services.portal.projection.actions import RESUME
 from services.portal.schemas import Competition, Project
 from zarathustra.core.competition import Phase
 
@@ -54,7 +54,7 @@ def write_calendar(project: Project, competition: Competition, url: str) -> byte
     deadline, original = competition.deadline, competition.original_deadline
     revision = int((deadline - original).total_seconds()) if deadline and original else 0
     for date in list_dates(project, competition):
-        summary = _escape(f"{date.label}: {get_title(project)}")
+        summary = _escape(f"{date.label}: {project.title}")
         lines += [
             "BEGIN:VEVENT",
             f"UID:{_escape(url)}#{date.label.replace(' ', '-').lower()}",

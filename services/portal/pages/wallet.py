@@ -24,6 +24,7 @@ from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import list_entries, read_account, read_projects
 from services.portal.projection.reads.actions import list_actions, list_owned, list_pending_projects, read_owned
 from services.portal.projection.reads.clock import read_clock
+from services.portal.projection.reads.successors import list_successors
 from services.portal.projection.tables import facts
 from services.portal.schemas import DataSource, Project
 from services.portal.settings import Settings
@@ -31,6 +32,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import ProjectCreated
+from zarathustra.core.offers import build_successor_command
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
@@ -175,11 +177,16 @@ class WalletPages:
         project = await _find_project(connection, asked)
         clock, release = await read_clock(connection), self.deployment.get_release(ProjectId(project.project_id))
         winner = project.competition and project.competition.winner
+        successors = [] if project.competition else await list_successors(connection, project)
+        successor = successors[-1] if successors else None
+        command = build_successor_command((successor or project).project_id)
         return {
             "project": project,
             "owned": await read_owned(connection, project, clock),
             "collapse": await read_collapse(connection, project),
-            "cap_warnings": list_owner_warnings(project, self.deployment),
+            "cap_warnings": list_owner_warnings(project, self.deployment, command),
+            "successor": successor,
+            "successor_command": command,
             "may_close": may_close(project, release, clock.block_at or project.created_at),
             "bound": await queries.read_confidence_bound(connection, winner) if winner else None,
         }

@@ -100,10 +100,6 @@ class QueueState:
     task: TaskOpened | None  # the latest
 
 
-def get_title(project: Project) -> str:
-    return project.about.title if project.about else f"Project {project.project_id}"
-
-
 def list_pending_actions(project: Project, submission: Submission, queue: QueueState, release: Release) -> list[Action]:
     """Return the to-do items for a contributor's submission that has no final result yet."""
     if submission.status == SubmissionStatus.COMMITTED.name:
@@ -338,5 +334,5 @@ def _build_duty_action(kind: ActionKind, project: Project, duty: Duty, text: str
 
 
 def _build_action(kind: ActionKind, project: Project, text: str, command: str, **values: Any) -> Action:
-    names: dict[str, Any] = {"project_id": project.project_id, "project_title": get_title(project)}
+    names: dict[str, Any] = {"project_id": project.project_id, "project_title": project.title}
     return Action(kind, text, command, project.token, project.unit, **names, **values)

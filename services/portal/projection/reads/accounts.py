@@ -8,7 +8,7 @@ import msgspec
 from sqlalchemy import ColumnElement, RowMapping, Select, and_, func, or_, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.projection.actions import RESUME, get_title, list_entrant_actions
+from services.portal.projection.actions import RESUME, list_entrant_actions
 from services.portal.projection.entrants import read_latest
 from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads.owners import read_owner_record
@@ -141,7 +141,7 @@ async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Pro
     step = find_next_step(submission, project, reveals_in_turn=release.reveals_in_turn)
     return Entry(
         submission=submission,
-        title=get_title(project),
+        title=project.title,
         next_step=step.text,
         deadline=step.deadline,
         token=project.token,
@@ -171,7 +171,7 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
     return tuple(
         Participation(
             project_id=project_id,
-            title=get_title(project),
+            title=project.title,
             phase=project.competition.phase,
             registered_models=registered.get(project_id, 0),
             claims=tuple(own.get(project_id, ())),

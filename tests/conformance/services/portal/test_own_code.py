@@ -79,13 +79,18 @@ async def test_stopped_project_asks_for_a_top_up_and_links_only_its_owners_succe
     chain.mine(
         *([replace(fact, owner=b"\7" * 20) if hasattr(fact, "owner") else fact for fact in facts] for facts in foreign)
     )
+    chain.mine(*publish(4, metadata_cid=await add_metadata(store, "First", "", predecessor=2), **terms))
+    chain.mine(*publish(5, metadata_cid=await add_metadata(store, "Unrelated", "", predecessor=3), **terms))
     async with open_site(tmp_path, chain, store=store) as site:
         await site.wait_for("/projects/3", "Foreign")
+        for text in (">First<", ">First (project 4)<", "Unrelated"):
+            await site.wait_for("/projects", text)
+        await site.wait_for("/projects/1", 'Its newest successor is <a href="/projects/4"')
         await site.wait_for("/projects/2", 'continues <a href="/projects/1"')
         for text in ("out of funds", "goal reached", "the pool cannot pay", "instead of UTF-8", 'href="/projects/2"'):
             await site.wait_for("/projects/1", text)
         assert b"Foreign" not in (await site.ask("/projects/1"))[2]
         assert b'href="/projects/1"' not in (await site.ask("/projects/3"))[2]
         manage = (await site.ask("/projects/1/manage"))[2].decode()
-        assert ("A top-up continues it" in manage, "--after 1" in manage) == (True, True)
+        assert ("A top-up continues it" in manage, "--after 4" in manage) == (True, True)
         assert "Nothing more can be won" not in manage

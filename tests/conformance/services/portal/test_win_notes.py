@@ -4,8 +4,9 @@ from dataclasses import replace
 from html import escape
 
 from tests.conformance.services.portal.test_goal import build_market, read, with_losses
+from tests.conformance.services.portal.test_own_code import add_metadata
 from tests.kit.goals import ETH
-from tests.kit.portal.market import enter
+from tests.kit.portal.market import enter, publish
 from tests.kit.portal.relayer import DIGESTS, serve_relayer, sign_name
 from tests.kit.portal.site import open_site
 from tests.kit.posts import MARKUP
@@ -72,6 +73,22 @@ async def test_only_a_standing_winners_own_note_is_shown_and_stays_text(tmp_path
         chain.mine([events.RewardReturned(1, 7, 1)])
         site.publish(chain.records[known:])
         await wait_until_gone(site, "Muon")
+
+
+async def test_successors_show_the_notes_of_their_predecessors(tmp_path):
+    (chain, store), denylist, note = await build_win(), create_denylist(tmp_path), sign_note(7, MARKUP)
+    for number in (2, 3):
+        chain.mine(*publish(number, metadata_cid=await add_metadata(store, "Next", "", predecessor=number - 1)))
+    async with (
+        serve_relayer() as relayer,
+        open_site(tmp_path, chain, store=store, denylist_file=denylist, public_relayer_urls=(relayer.url,)) as site,
+    ):
+        serve_notes(relayer, note)
+        for path in ("/projects/2", "/projects/3"):
+            assert b'href="/projects/1/submissions/7#note"' in await site.wait_for(path, escape(MARKUP))
+        denylist.write_text(f"file {note.write_up.cid}")
+        await wait_until_gone(site, "onerror")
+        assert "onerror" not in await read(site, "/projects/3")
 
 
 async def test_page_and_brief_lead_a_newcomer_and_totals_include_withheld_rewards(tmp_path):

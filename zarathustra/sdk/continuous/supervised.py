@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metrics import METRICS, Metric
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.sdk.continuous.own_code import EXAMPLE_ROWS, OwnFile, generate_arrays
 from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.starter_kit.code_training import TrainingLoss
 
@@ -72,6 +72,21 @@ def add_evaluate(evaluator: OwnFile, model: TorchModel, data: Sequence[Array], m
         result=f"({expression}).reshape(count, -1).mean(axis=1)" if metric.is_mean_loss else expression,
     )
     return replace(evaluator, source=f"{evaluator.source.rstrip()}\n{function}")
+
+
+def check_pooled_outputs(evaluator: OwnFile, model: TorchModel, metric: Metric | None) -> list[str]:
+    """Warn if a metric that averages over classes takes several binary outputs of a sample as two classes."""
+    if metric is None or metric.is_mean_loss or not metric.uses_top_class:
+        return []
+    *inputs, target = generate_arrays(evaluator, EXAMPLE_ROWS)
+    is_binary = model(*inputs).size == target.size
+    if not is_binary or target[0].size == 1:
+        return []
+    return [
+        f"Your module has {target[0].size:,} binary outputs for each sample. {metric.option} pools them all, and "
+        "averages the F1 of the two classes 0 and 1, which suits a mask. For tags, that also rewards the absent ones, "
+        "and is far above scikit-learn's macro F1. To average over the tags, compute it in evaluate(model, rng)."
+    ]
 
 
 def choose_training_loss(model: TorchModel, data: Sequence[Array], metric: Metric | None) -> TrainingLoss | None:

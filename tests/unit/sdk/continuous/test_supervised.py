@@ -11,7 +11,7 @@ from torch import nn
 
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays
-from zarathustra.sdk.continuous.supervised import add_evaluate, find_metric
+from zarathustra.sdk.continuous.supervised import add_evaluate, check_pooled_outputs, find_metric
 from zarathustra.sdk.continuous.torch_model import TorchModel
 
 
@@ -45,6 +45,32 @@ def test_named_metric_has_its_usual_value(metric, target, width, last, expected)
     torch.manual_seed(0)
     found, targets, outputs = score(metric, target, nn.Linear(3, width), last)
     assert found == pytest.approx(expected(targets, outputs), abs=1e-6)
+
+
+def test_f1_of_several_binary_outputs_pools_them_as_two_classes():
+    found, targets, outputs = score("f1", "x > 1", nn.Linear(3, 3))
+
+    assert found == pytest.approx(metrics.f1_score(targets.ravel(), outputs.ravel() > 0, average="macro"))
+
+
+@pytest.mark.parametrize(
+    ("metric", "target", "shape", "is_pooled"),
+    [
+        ("f1", "x > 1", (3,), True),
+        ("f1", "x[:, 0] > 1", (1,), False),
+        ("f1", "x.argmax(1)", (3,), False),
+        ("f1", "1 * (x > 1)", (3, 2), False),
+        ("accuracy", "x > 1", (3,), False),
+        ("auc", "x > 1", (3,), False),
+    ],
+)
+def test_only_f1_of_several_binary_outputs_gets_a_warning(metric, target, shape, is_pooled):
+    source = f"def generate(rng, n):\n    x = rng.normal(size=(n, 3))\n    return x, {target}"
+    model = TorchModel(nn.Sequential(nn.Linear(3, np.prod(shape)), nn.Unflatten(1, shape)), torch.zeros(1, 3))
+
+    warnings = check_pooled_outputs(OwnFile(Path("data.py"), source), model, find_metric(metric))
+
+    assert ["3 binary outputs" in warning for warning in warnings] == ([True] if is_pooled else [])
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
 from zarathustra.sdk.continuous.terms import Offer
 from zarathustra.sdk.continuous.trial import TorchTrial
+from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.projects.definition import Terms
 
@@ -41,6 +42,7 @@ def describe_scoring(
     if measure.goal is not None and prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
         notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
+    notes["failures"] = describe_visibility(plan.effort.rounds * prepared.trial.baseline.samples)
     return {**notes, "training": f"contributors get {data}"}
 
 

@@ -20,6 +20,7 @@ from zarathustra.formats.spec import count_parameters
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
+from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.memorization import Recall
 from zarathustra.sdk.evaluation.power_analysis import Advice
 from zarathustra.sdk.evaluation.preflight import (
@@ -327,7 +328,10 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
         rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: {advice}"
     if tried.warnings:
         rows["caution"] = " ".join(tried.warnings)
-    return rows | _describe_advice(tried.advice, measure, tried.baseline_score)
+    rows |= _describe_advice(tried.advice, measure, tried.baseline_score)
+    if tried.test_samples:
+        rows["failures"] = describe_visibility(tried.test_samples)
+    return rows
 
 
 def _describe_advice(advice: Advice, measure: Measure, baseline: Micro | None) -> dict[str, str]:

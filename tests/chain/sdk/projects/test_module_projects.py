@@ -87,6 +87,8 @@ async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(m
     report = str(CheckReport(local, await preflight.run_evaluator_preflight(files, terms, preflight.open_jailed), 12))
     assert offer in report
     assert "level" not in report
+    assert "a test has 65,536 samples" in report
+    assert "rare failure" not in report
 
     network = replace(owner.reader.network, engines=("float32",), formats=OPT_IN_FORMATS)
     with pytest.raises(Invalid, match="not enabled evaluator/7"):

@@ -46,6 +46,7 @@ class Prepared:
             "ETH_RPC_URL": self.url,
             "ETH_KEYSTORE": str(self.folder / "key.json"),
             "ETH_PASSWORD": str(self.folder / "password.txt"),
+            "RUST_LOG": "off",  # or cast logs a poll that failed on a busy machine, although it then retries
             "RPC_URL": self.url,
             "PRIVATE_KEY_FILE": str(self.folder / "key.txt"),
         }

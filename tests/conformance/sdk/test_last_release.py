@@ -45,6 +45,17 @@ EXCEPTIONS: dict[str, str] = {
         )
         for name in ("miou", "entity_f1")
     },
+    **{
+        f"tests/unit/sdk/continuous/test_client_notes.py::test_other_{name}": (
+            "It expects a warning that names a numeric argument. That comparison warned of half of all equal classes."
+        )
+        for name in (
+            "limit_is_noticed_although_the_example_does_not_reach_it[None]",
+            "limit_is_noticed_although_the_example_does_not_reach_it[<lambda>]",
+            "argument_is_named_even_if_no_random_input_shows_it",
+            *(f"argument_is_named_in_a_dict_a_closure_or_a_tuple[{case}]" for case in ("top", "cap", "bounds")),
+        )
+    },
 }
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
 

@@ -12,10 +12,17 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from safetensors.numpy import save
+from safetensors.numpy import load, save
 
 from tests.kit.scoring.artefacts import architecture, encode_tensors, node
-from tests.kit.scoring.holdout import HIDDEN_ROWS, holdout_evaluator, holdout_job, mean_evaluator
+from tests.kit.scoring.holdout import (
+    HIDDEN_ROWS,
+    TEST_SET,
+    holdout_evaluator,
+    holdout_job,
+    large_evaluator,
+    mean_evaluator,
+)
 from tests.kit.scoring.positions import position_evaluator, tag_evaluator, tagger_job
 from zarathustra.core.promotion import compute_gain
 from zarathustra.core.types import Ppm
@@ -42,7 +49,8 @@ EVALUATOR_9_CASES = {
         for metric in ("auroc", "binary_f1", "cross_entropy", "micro_f1", "subset_accuracy")
     },
 }
-CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES, *EVALUATOR_9_CASES)
+LARGE_CASE = "rmse of int16, with a declared size"
+CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES, *EVALUATOR_9_CASES, LARGE_CASE)
 
 
 def main() -> None:
@@ -62,6 +70,10 @@ def build_jobs(metric: str) -> list[ScoringJob]:
         return [replace(job, evaluator=EVALUATOR_8_CASES[metric]) for job in build_jobs("rmse")]
     if metric in EVALUATOR_9_CASES:
         return [tagger_job(EVALUATOR_9_CASES[metric], skill) for skill in (0.5, 2)]
+    if metric == LARGE_CASE:
+        data = save({name: (100 * values).astype(np.int16) for name, values in load(TEST_SET).items()})
+        evaluator = large_evaluator(target_scale=100)
+        return [replace(job, evaluator=evaluator, data=data) for job in build_jobs("rmse")]
     if metric == NEXT_TOKEN:
         return [build_bigram_job(strength) for strength in (0.25, 1.5)]
     line = encode_tensors(

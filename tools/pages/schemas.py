@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from zarathustra.chain.deployments import deployment
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO
@@ -282,7 +282,11 @@ def build_holdout_evaluator() -> Schema:
         {
             "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8, EVALUATOR_9]},
             "data": _build_data() | {"description": "the public training file"},
-            "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
+            "holdout": {
+                **_object({**hidden, "bytes": _whole(MAX_DATA_BYTES, MAX_TEST_SET_BYTES)}),
+                "required": list(hidden),
+                "description": f"the hidden file's `rows`, its CID's `codec`, and since `{EVALUATOR_9}` its `bytes`",
+            },
             "inputs": {
                 "type": "object",
                 "additionalProperties": _object({"generator": {"const": "data"}}),
@@ -314,7 +318,7 @@ def build_holdout_evaluator() -> Schema:
         {"if": {"required": ["target_scale"]}, "then": {"properties": {"format": since_8}}},
         {
             "if": {"properties": {"format": {"const": EVALUATOR_9}}},
-            "else": {"properties": dict.fromkeys(labelling, False)},
+            "else": {"properties": {**dict.fromkeys(labelling, False), "holdout": {"properties": {"bytes": False}}}},
         },
         {
             "if": {"properties": {"metric": {"const": goals.MEAN}}},

@@ -21,6 +21,7 @@ PARAMETERS: Final = (np.dtype(np.float32),)
 DATA: Final = tuple(map(np.dtype, (np.float32, np.float16, np.uint8, np.int64)))  # see `formats.evaluators.data_set`
 # Operators read these too. Other data sets are widened, because a Python evaluator's arithmetic depends on the type.
 COMPACT_DATA: Final = (*DATA, np.dtype(np.uint16), np.dtype(np.int32))
+EVALUATOR_9_DATA: Final = (*COMPACT_DATA, np.dtype(np.int16))
 ADVICE: Final = "`zarathustra project init --data` makes one from a table"
 _UPPER_HALF: Final = np.dtype([("upper_half", "<u2")])  # bfloat16, which NumPy lacks, is the upper half of a float32
 DTYPES: Final = MappingProxyType(

@@ -16,7 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TASK_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.base_views import resolve_view
@@ -28,6 +28,7 @@ from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_metadata, read_tensors
 
 MAX_MAGNITUDE = 1e3  # larger weights are only useful if they cancel, which loses precision
+MAX_ELEMENTS_BESIDE_LARGE_TEST_SET = 2**26  # of the weights and the base: 256 MiB as float32
 # numpy has no bfloat16: its bits are read as integers.
 DTYPES: Dtypes = {"F32": np.dtype("<f4"), "F16": np.dtype("<f2"), "BF16": np.dtype("<u2")}
 POSITIONS: Dtypes = {"I32": np.dtype("<i4")}  # they count from 1, and 0 stands for the number 0
@@ -72,6 +73,21 @@ def compute_max_base_bytes(architecture: AnyArchitecture) -> int:
     if isinstance(architecture, OpenArchitecture):
         return MAX_DATA_BYTES
     return max(MAX_DATA_BYTES, _measure_base(architecture, architecture.price.max_base_bytes))
+
+
+def compute_max_test_set_bytes(architecture: AnyArchitecture) -> int:
+    """Return the largest hidden test set, in bytes, that may be combined with this architecture.
+
+    The largest models need nearly all of a worker's memory and of a request to the evaluator service, so only smaller
+    ones leave room for more than MAX_DATA_BYTES.
+    """
+    if isinstance(architecture, OpenArchitecture):
+        return MAX_DATA_BYTES
+    specs = (*architecture.tensors.values(), *architecture.base_tensors.values())
+    fits_worker = sum(prod(spec.shape) for spec in specs) <= MAX_ELEMENTS_BESIDE_LARGE_TEST_SET
+    model_files = 2 * compute_max_parameters_bytes(architecture) + compute_max_base_bytes(architecture)
+    fits_request = model_files + MAX_TEST_SET_BYTES <= MAX_TASK_BYTES
+    return MAX_TEST_SET_BYTES if fits_worker and fits_request else MAX_DATA_BYTES
 
 
 def _measure_base(architecture: Architecture, limit: int) -> int:

@@ -7,7 +7,7 @@ from enum import IntEnum
 from google.protobuf.message import DecodeError
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_TASK_BYTES
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MAX_ALPHA_PPM, MAX_K, Gain
 from zarathustra.core.reasons import LaterReason, Reason
@@ -29,7 +29,7 @@ MAX_DETAIL_LENGTH = 200  # shares the report's 4 KiB with the round scores
 _CODE = re.compile("[a-z][a-z0-9_]{0,63}")
 LENGTH_DELIMITED = 2  # protobuf's wire type of bytes
 # Two models, a data set and a base model, plus 2 MiB for the rest.
-MAX_REQUEST_BYTES = 2 * MAX_ARTEFACT_BYTES + 2 * MAX_DATA_BYTES + 2 * 1024 * 1024
+MAX_REQUEST_BYTES = MAX_TASK_BYTES + 2 * 1024 * 1024
 
 
 class Priority(IntEnum):

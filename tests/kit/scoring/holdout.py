@@ -7,6 +7,7 @@ import numpy as np
 from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import SEED, SQUARE, square_parameters, square_request
+from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT
 from zarathustra.formats.metrics import METRICS
 from zarathustra.scoring.jobs import ScoringJob
@@ -55,3 +56,9 @@ def holdout_job(metric: str = "rmse", *, shift: float = -1.0) -> ScoringJob:
 def holdout_request(**changes: Any) -> EvaluateRequest:
     """Return a request to evaluate on the test set. The challenger is clearly better than the champion."""
     return square_request(**({"evaluator": holdout_evaluator(), "rounds": BLOCKS, "data": TEST_SET} | changes))
+
+
+def large_evaluator(size: object = MAX_TEST_SET_BYTES, *, rows: int = HIDDEN_ROWS, **changes: object) -> bytes:
+    """Return an `evaluator/9` that declares the test set's size. That is a limit, so a small file is valid too."""
+    holdout = {"rows": rows, "codec": "raw", "bytes": size}
+    return json.dumps(json.loads(holdout_evaluator(format="evaluator/9", holdout=holdout)) | changes).encode()

@@ -42,6 +42,7 @@ DTYPES: Dtypes = {
     "U16": np.dtype("<u2"),
     "I32": np.dtype("<i4"),
 }
+EVALUATOR_9_DTYPES: Dtypes = {**DTYPES, "I16": np.dtype("<i2")}
 
 Drawn = dict[str, NDArray[Any]]
 Rows = NDArray[np.int64]  # row indices
@@ -57,6 +58,8 @@ class DataSet:
     changes: Mapping[str, tuple[Change, ...]]  # the augmentations of each input that this data set feeds
     tensors: Mapping[str, NDArray[Any]] = field(default_factory=dict)
     is_stream: bool = False  # the only tensor of the file holds all rows as one sequence of tokens
+    max_bytes: int = MAX_DATA_BYTES
+    allows_int16: bool = False
 
     @property
     def label_names(self) -> Collection[str]:
@@ -130,10 +133,11 @@ def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataS
 
     Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) if the file does not match the evaluator's declaration.
     """
-    _validate_file_size(raw)
+    _validate_file_size(raw, data.max_bytes)
+    dtypes = EVALUATOR_9_DTYPES if data.allows_int16 else DTYPES
     shapes = {name: (data.rows, *shape) for name, shape in data.find_shapes(architecture.inputs).items()}
     try:
-        tensors = read_stream(raw, shapes, DTYPES) if data.is_stream else read_tensors(raw, shapes, DTYPES)
+        tensors = read_stream(raw, shapes, DTYPES) if data.is_stream else read_tensors(raw, shapes, dtypes)
     except Invalid as error:
         raise Invalid(Reason.BAD_DATA, error.message, **error.details) from error
     for name, values in tensors.items():
@@ -157,22 +161,22 @@ def count_file_rows(data: DataSet, inputs: tuple[Input, ...], raw: bytes) -> int
     return (length - 1) // prod(row) if data.is_stream else length
 
 
-def read_arrays(raw: bytes) -> dict[str, NDArray[Any]]:
+def read_arrays(raw: bytes, dtypes: Dtypes = DTYPES) -> dict[str, NDArray[Any]]:
     """Load a Python evaluator's data set, with any tensor names and shapes, as read-only views of `raw`.
 
     The values are not validated, because only the owner's code reads them. Raises Invalid(OVERSIZE) if the file is too
     large, and Invalid(BAD_DATA) if it is malformed.
     """
-    _validate_file_size(raw)
+    _validate_file_size(raw, MAX_DATA_BYTES)
     try:
-        return read_tensors(raw, find_shapes(raw), DTYPES)
+        return read_tensors(raw, find_shapes(raw), dtypes)
     except Invalid as error:
         raise Invalid(Reason.BAD_DATA, error.message, **error.details) from error
 
 
-def _validate_file_size(raw: bytes) -> None:
-    if len(raw) > MAX_DATA_BYTES:
-        raise Invalid(Reason.OVERSIZE, "data set is too large", length=len(raw), limit=MAX_DATA_BYTES)
+def _validate_file_size(raw: bytes, limit: int) -> None:
+    if len(raw) > limit:
+        raise Invalid(Reason.OVERSIZE, "data set is too large", length=len(raw), limit=limit)
 
 
 def _parse_labels(value: object, inputs: Mapping[str, dict[str, object]]) -> dict[str, int]:

@@ -5,7 +5,6 @@ A competition's evaluator contains no code and its engine is bit-exact, so this 
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Final
 
 import numpy as np
@@ -84,7 +83,7 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
         raise Invalid(Reason.BAD_EVALUATOR, NO_TEST_SET)
     validate_work(architecture, evaluator, BLOCKS)
     try:
-        load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
+        load_data(evaluator.hidden_data, architecture, test_set)
     except Invalid as error:
         raise _add_error_context(UNDECLARED, error) from error
     codec = parse_cid(compute_cid(test_set)).codec.label

@@ -43,7 +43,8 @@ FAUCET = Wei(1_000 * ETHER)
 TIMELOCK_SECONDS = 10  # long enough to observe a pending operation
 PERIOD_SECONDS = 120  # a competition's claim period and each turn; long enough to type the commands
 RELEASE_SECONDS = 3_600  # the minimum time in which an owner can release a test set
-ATTEMPT_BLOCKS, ATTEMPTS = 50, 8  # of a competition's task, so a withheld file gets its verdict within four minutes
+# Of a competition's task. Operators keep working across attempts, so together these must cover the largest test set.
+ATTEMPT_BLOCKS, ATTEMPTS = 50, 48
 HURRY_SECONDS = 0.05  # the block interval during setup
 TOKEN_HOLDER = derive_key("token holder")  # has the development token's supply
 

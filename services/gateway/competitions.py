@@ -16,7 +16,7 @@ from zarathustra.core.project import Project, ProjectStatus
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, Address, Cid, ProjectId
-from zarathustra.formats.evaluators.holdout import find_test_set_cid
+from zarathustra.formats.evaluators.holdout import find_test_set_cid, find_test_set_limit
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.store.cid import canonical_cid, parse_cid
 from zarathustra.store.pin_names import PinEnd, format_pin_name
@@ -55,13 +55,16 @@ class Competitions:
             raise Invalid(Reason.WRONG_PHASE, "the project's baseline is not evaluated yet")
         return competition
 
+    async def fetch_test_set_limit(self, project: Project) -> int:
+        """Return the size in bytes that a competition's test set must not exceed."""
+        return find_test_set_limit(await self._fetch_evaluator(project))
+
     async def validate_test_set(self, project: Project, competition: Competition, cid: Cid) -> None:
         """Raise Invalid(WRONG_TEST_SET) unless a file's CID is the one that the owner released or sealed."""
         digest = competition.data if competition.has_data else parse_cid(cid).digest
         if not competition.has_data and keccak(digest) != competition.seal:
             raise Invalid(Reason.WRONG_TEST_SET, "the file is not the test set that was sealed")
-        evaluator = await self._artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-        if cid != (expected := find_test_set_cid(evaluator, digest)):
+        if cid != (expected := find_test_set_cid(await self._fetch_evaluator(project), digest)):
             raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {expected}")
 
     async def fetch_pin_expiry(self, project: Project) -> PinEnd:
@@ -86,6 +89,9 @@ class Competitions:
         place = self._deployment.chain_id, self._deployment.get_market(project_id).address, project_id
         # The reveal replaces a submission's commitment with the hash of its CID.
         return model if committed in (commitment(*place, author, cid, salt), keccak(model.encode())) else None
+
+    async def _fetch_evaluator(self, project: Project) -> bytes:
+        return await self._artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
 
     async def _find_turn(self, project_id: ProjectId) -> tuple[Address, bytes] | None:
         """Return the author and the commitment whose turn it is."""

@@ -1,5 +1,6 @@
 """The gateway's HTTP routes for uploads to a project.
 
+    GET  /v1/formats                          200 {"formats": […]}, the file formats that this release can read
     GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that size would be accepted now
     POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
     POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's test set
@@ -23,7 +24,6 @@ from aiohttp.typedefs import Handler, Middleware
 from services.gateway.competitions import Competitions
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import MAX_PROJECT, Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId
@@ -33,6 +33,8 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.gateways.uploads import FORMATS_PATH
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.rate_limits.per_client import RateLimiter, is_proxy, name_client
 from zarathustra.runtime.uploads.receiver import (
@@ -129,12 +131,17 @@ class UploadHandlers:
         """Return the aiohttp routes of the upload API."""
         project = "/v1/projects/{project}"
         return [
+            web.get(FORMATS_PATH, self.on_formats),
             web.get(project, self.on_project),
             *build_upload_routes(f"{project}/submissions", self.on_submission),
             *build_upload_routes(f"{project}/test-set", self.on_test_set),
             *build_upload_routes(f"{project}/metadata", self.on_metadata),
             *self.receiver.build_routes(),
         ]
+
+    async def on_formats(self, _request: web.Request) -> web.Response:
+        """Tell a host, before it pays, whether this release could accept its test set after the deadline."""
+        return web.json_response({"formats": OPT_IN_FORMATS})
 
     async def on_project(self, request: web.Request) -> web.Response:
         """Tell a client, before it pays a bond, whether an upload would be accepted and what the size limit is."""
@@ -175,7 +182,7 @@ class UploadHandlers:
         if self._competitions is None:
             raise Invalid(Reason.NOT_FOUND, "this service does not accept test sets")
         competition = await self._competitions.fetch_releasable(caller.project_id, caller.project)
-        file = await read_file(request, MAX_DATA_BYTES, name="test sets")
+        file = await read_file(request, await self._competitions.fetch_test_set_limit(caller.project), name="test sets")
         if file.manifest:
             await self._competitions.validate_test_set(caller.project, competition, file.manifest.root.cid)
         # Anybody can download a released test set, and upload it again.
@@ -282,11 +289,11 @@ def is_number(text: str) -> bool:
     return text.isascii() and text.isdigit() and len(text) <= MAX_DIGITS
 
 
-def parse_length(request: web.Request) -> int:
-    """Parse the `bytes` query parameter, which defaults to 0. Raises Invalid(INCOMPLETE_REQUEST) if malformed."""
-    text = request.query.get("bytes", "0")
+def parse_length(request: web.Request, name: str = "bytes") -> int:
+    """Parse a size in the query, which defaults to 0. Raises Invalid(INCOMPLETE_REQUEST) if malformed."""
+    text = request.query.get(name, "0")
     if not is_number(text):
-        raise Invalid(Reason.INCOMPLETE_REQUEST, "bytes is not a number")
+        raise Invalid(Reason.INCOMPLETE_REQUEST, f"{name} is not a number")
     return int(text)
 
 

@@ -187,8 +187,9 @@ def estimate_needs(request: QuoteRequest, schedule: GasSchedule, *, service_fee:
 def _quote_model_seconds(request: QuoteRequest) -> int:
     if (workload := request.workload) is None:
         return QUOTED_SCORING_SECONDS
-    if not all(0 <= amount < 1 << 63 for amount in (workload.work, workload.base_bytes, request.model_bytes)):
-        raise Invalid(Reason.OUT_OF_RANGE, "work, base_bytes and model_bytes must be from 0 to 2^63")
+    amounts = workload.work, workload.base_bytes, workload.test_set_bytes, request.model_bytes
+    if not all(0 <= amount < 1 << 63 for amount in amounts):
+        raise Invalid(Reason.OUT_OF_RANGE, "work, base_bytes, test_set_bytes and model_bytes must be from 0 to 2^63")
     return max(QUOTED_SCORING_SECONDS, compute_booking(workload.seconds, request.model_bytes))
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from yarl import URL
 
 from tests.kit.chain.deployment import DOMAIN
+from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.types import OperatorId, Wei
 from zarathustra.gateways.client import STALL_SECONDS, GatewayClient
 from zarathustra.gateways.directory import Directory, Peer
@@ -28,6 +29,7 @@ class FakeGateway:
     stake: int = 1
     fault: str = ""
     is_public: bool = True  # whether the chain names its files
+    formats: Sequence[str] | None = None  # it lists none, like a gateway of 0.9.0
     bytes_per_second: float = float("inf")
     files: dict[str, bytes] = field(default_factory=dict)
     posts: list[Mapping[str, str]] = field(default_factory=list)  # the query of each upload that reached it
@@ -46,6 +48,8 @@ class FakeGateway:
             return 200, Handshake(DOMAIN, frozenset() if self.fault == "foreign" else self.peer.operators).to_json()
         if path.startswith("/ipfs/"):
             return (200, b"forged") if self.fault == "forging" else self._find_block(name)
+        if name == "formats":
+            return (404, {"reason": "not_found"}) if self.formats is None else (200, {"formats": self.formats})
         if name in {"blocks", "probe"}:  # like a gateway of 0.4.0, it takes only whole files
             return (413, b"<html>") if self.fault == "limited" else (404, {"reason": "not_found"})
         if path.startswith("/v1/files/"):
@@ -58,7 +62,7 @@ class FakeGateway:
         if self.fault in {"store_full", "wrong_phase", "too_many_requests"}:
             return 503, {"reason": self.fault}
         if body is None:
-            return 200, {}
+            return 200, {} if self.formats is None else {"max_test_set_bytes": MAX_TEST_SET_BYTES}
         self.posts.append(query)
         cid = compute_cid(body) if self.fault == "discarding" else self.hold(body)
         return 201, {"cid": "bafkqaaa" if self.fault == "forging" else cid}

@@ -4,6 +4,7 @@ These features are opt-in because operators on older software versions do not su
 """
 
 import re
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Final
 
@@ -13,7 +14,7 @@ from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMA
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.versions import OPT_IN_FORMATS, find_later_format, find_opt_in_format
+from zarathustra.formats.versions import FORMATS_OF_0_9, OPT_IN_FORMATS, find_later_format, find_opt_in_format
 
 _VERSION: Final = re.compile("[1-9][0-9]{0,3}")
 
@@ -37,6 +38,11 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
         if document.get("format") in MODULE_FORMATS:
             names += MODULE_FORMATS[: MODULE_FORMATS.index(document["format"]) + 1]
     return names
+
+
+def find_unsupported_format(needed: Iterable[str], listed: Collection[object]) -> str:
+    """Return one of the `needed` formats that a gateway or relayer lacks, given those that it lists, or else ""."""
+    return next((name for name in needed if name not in FORMATS_OF_0_9 and name not in listed), "")
 
 
 def require_known_format(evaluator: bytes, architecture: bytes = b"") -> None:

@@ -19,6 +19,7 @@ from zarathustra.formats.open_architecture import (
     is_open_architecture,  # noqa: TID251
     parse_open_architecture,
 )
+from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.preprocessing import PredictionFiles, Preprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, parse_project_evaluator  # noqa: TID251
 from zarathustra.formats.strict_json import parse_object
@@ -161,6 +162,11 @@ class ProjectSpec:
                 return build_measure(self.evaluator, self._valid_preprocessing, self.output_scale)
         get = self.get_file
         return describe_evaluator(get("evaluator"), get("preprocessing"), get("architecture"))
+
+    @property
+    def opt_in_formats(self) -> list[str]:
+        """The formats that a network must have enabled, and its servers must know."""
+        return list_opt_ins(self.get_file("architecture"), self.get_file("evaluator"))
 
     def load_evaluator(self, data: bytes, rounds: int) -> Evaluator:
         """Return the declarative evaluator with its data set loaded, as operators prepare it. Raises Invalid."""

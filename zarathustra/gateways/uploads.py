@@ -15,6 +15,7 @@ from random import Random
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.formats.strict_json import parse_object
@@ -24,6 +25,7 @@ from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas, Send, replicate
 from zarathustra.runtime.uploads.sender import (
     MAX_RESPONSE_BYTES,
+    NO_ROUTE,
     PROXY_LIMIT,
     Post,
     compute_body_seconds,
@@ -36,6 +38,8 @@ from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.system.http_client import Response
 
 FILES_PATH: Final = "/v1/files"
+FORMATS_PATH: Final = "/v1/formats"
+FORMATS_SECONDS: Final = 10.0
 ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
 BYTES_PER_SECOND: Final = 1 << 18  # the speed that estimates assume; servers of 0.4.0 abort slower uploads
 FREE_BYTES: Final = 16_384  # no proxy refuses a body of this size
@@ -78,10 +82,14 @@ class GatewayUploader:
         They must also be able to receive a file of `later_bytes`, such as the test set.
         """
         query = {"competition": "1"} if is_competition else {}
+        if is_large := later_bytes > MAX_DATA_BYTES:
+            query["test_set_bytes"] = str(later_bytes)
         uploads = [Upload(file, compute_cid(file), query=query) for file in files]
 
         async def send(peer: Peer) -> None:
-            await self._ask(peer, FILES_PATH, {"bytes": str(sum(map(len, files))), **query})
+            answer = await self._ask(peer, FILES_PATH, {"bytes": str(sum(map(len, files))), **query})
+            if is_large and "max_test_set_bytes" not in answer:  # up to 0.9.0, a gateway ignores the size
+                raise _refusal(peer, Reason.OVERSIZE.code)
             await self._probe_proxy(peer, later_bytes)
             for upload in uploads:
                 await self._send(peer, upload)
@@ -105,6 +113,21 @@ class GatewayUploader:
             await self._probe_proxy(peer, length)
 
         return await self._replicate(send, ())
+
+    async def fetch_formats(self) -> list[tuple[Peer, list[object]]]:
+        """Ask all gateways for their formats. Those that do not respond are left out."""
+        client, found = self._pool.client, list[tuple[Peer, list[object]]]()
+
+        async def ask(peer: Peer) -> None:
+            with suppress(Retry):
+                response = await client.request(
+                    peer, "GET", FORMATS_PATH, max_bytes=MAX_RESPONSE_BYTES, seconds=FORMATS_SECONDS, tries=2
+                )
+                if (formats := parse_formats(response)) is not None:
+                    found.append((await client.verify(peer), formats))
+
+        await asyncio.gather(*map(ask, (await self._pool.fetch_directory()).peers))
+        return found
 
     async def estimate_seconds(self, holders: Sequence[Peer], length: int) -> float:
         """Time a few blocks, and return how long the fastest of them suggests for one copy of a file."""
@@ -198,8 +221,8 @@ class GatewayUploader:
             return Holding.MISSING
         return Holding.PUBLIC if answer.get("public") is True else Holding.PRIVATE
 
-    async def _ask(self, peer: Peer, path: str, query: Mapping[str, str]) -> None:
-        _parse_answer(peer, await self._request(peer, "GET", path, query))
+    async def _ask(self, peer: Peer, path: str, query: Mapping[str, str]) -> dict[str, Any]:
+        return _parse_answer(peer, await self._request(peer, "GET", path, query))
 
     async def _request(
         self, peer: Peer, method: str, path: str, query: Mapping[str, str], body: bytes | None = None, *, tries: int = 1
@@ -244,6 +267,14 @@ def parse_answer(response: Response) -> dict[str, Any] | None:
     with suppress(Invalid):
         return parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES) if response.is_success else None
     return None
+
+
+def parse_formats(response: Response) -> list[object] | None:
+    """Return the formats that a server lists, which are none up to 0.9.0, or None if it has failed."""
+    if response.status in NO_ROUTE:
+        return []
+    formats = (parse_answer(response) or {}).get("formats")
+    return formats if isinstance(formats, list) else None
 
 
 def name_refusal(response: Response) -> str:

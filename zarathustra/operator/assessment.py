@@ -17,18 +17,22 @@ from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TASK_BYTES
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import LASTING_REASONS, MACHINE_REASONS, LaterReason, Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Cid, ProjectId, Seed
-from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid, find_test_set_limit  # noqa: TID251
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_opt_ins, require_known_format
-from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_parameters_bytes
+from zarathustra.formats.parameters import (
+    compute_max_base_bytes,
+    compute_max_parameters_bytes,
+    compute_max_test_set_bytes,
+)
 from zarathustra.formats.report import conclude, unavailable_result
 from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
 from zarathustra.operator.evaluator_client import EvaluatorClient
@@ -40,7 +44,7 @@ from zarathustra.store.port import ArtefactSource
 from zarathustra.wire.evaluator import MIN_CACHED_BYTES, EvaluateRequest, EvaluateResult, Priority
 
 # Enough for one task with the largest files. With smaller files, later tasks are prefetched during scoring.
-MAX_HELD_BYTES: Final = 2 * MAX_PARAMETERS_BYTES + 2 * MAX_DATA_BYTES
+MAX_HELD_BYTES: Final = MAX_TASK_BYTES
 SMALL_TASK_BYTES: Final = 16 << 20
 RESERVED_BYTES: Final = 4 * SMALL_TASK_BYTES  # further memory for small tasks, which large ones cannot block
 BUSY_SECONDS: Final = 1.0
@@ -187,10 +191,12 @@ class Assessor:
         architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
         require_known_format(evaluator, architecture)
         base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
-        max_bytes, max_base_bytes, has_exact_engine = _read_architecture_limits(architecture)
+        max_bytes, max_base_bytes, max_test_set_bytes, has_exact_engine = _read_architecture_limits(architecture)
+        # The model's limit counts too, or an owner could declare more than this service's memory holds.
+        max_data_bytes = min(find_test_set_limit(evaluator), max_test_set_bytes) if task.input.data else MAX_DATA_BYTES
         parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # the same file for a baseline
         sizes = {cid: await self._download_to_node(cid, max_bytes) for cid in parameters}
-        for cid, most in ((base_cid, max_base_bytes), (data_cid, MAX_DATA_BYTES)):
+        for cid, most in ((base_cid, max_base_bytes), (data_cid, max_data_bytes)):
             if cid is not None:
                 sizes[cid] = self._named_files.get_size(cid) or await self._download_to_node(cid, most)
                 if isinstance(absence := sizes[cid], Retry):
@@ -198,7 +204,8 @@ class Assessor:
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
         is_reproducible = has_exact_engine and find_format(evaluator) in JSON_FORMATS
         is_opt_in = bool(list_opt_ins(architecture, evaluator))
-        return _TaskFiles(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_reproducible, is_opt_in)
+        limits = max_bytes, max_base_bytes, max_data_bytes
+        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible, is_opt_in)
 
     async def _fetch_architecture_and_evaluator(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -247,7 +254,7 @@ class Assessor:
             architecture=architecture,
             evaluator=evaluator,
             base=await _blame_owner(fetch_named("base", files.base_cid, files.max_base_bytes)),
-            data=await _blame_owner(fetch_named("data", files.data_cid, MAX_DATA_BYTES)),
+            data=await _blame_owner(fetch_named("data", files.data_cid, files.max_data_bytes)),
             champion=await _blame_owner(fetch_weights("champion", task.input.champion_cid)),
             challenger=await _blame_contributor(fetch_weights("challenger", task.input.challenger_cid), gives_up),
             seed=seed,
@@ -337,6 +344,7 @@ class _TaskFiles:
     sizes: Mapping[Cid, int | Retry] = field(default_factory=dict)
     max_bytes: int = MAX_PARAMETERS_BYTES  # for the weights
     max_base_bytes: int = MAX_DATA_BYTES
+    max_data_bytes: int = MAX_DATA_BYTES
     is_reproducible: bool = False
     is_opt_in: bool = False
 
@@ -351,7 +359,7 @@ class _TaskFiles:
         """
         fields = {
             "base": (self.base_cid, self.max_base_bytes),
-            "data": (self.data_cid, MAX_DATA_BYTES),
+            "data": (self.data_cid, self.max_data_bytes),
             "champion": (task.input.champion_cid, self.max_bytes),
             "challenger": (task.input.challenger_cid, self.max_bytes),
         }
@@ -363,7 +371,7 @@ class _TaskFiles:
     def list_limits(self, task: Task) -> dict[Cid, int]:
         """Return the size limit of each weights file, base model and data set."""
         weights = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid), self.max_bytes)
-        named = ((self.base_cid, self.max_base_bytes), (self.data_cid, MAX_DATA_BYTES))
+        named = ((self.base_cid, self.max_base_bytes), (self.data_cid, self.max_data_bytes))
         return weights | {cid: limit for cid, limit in named if cid is not None}
 
 
@@ -377,13 +385,14 @@ def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
     return choose_data(find_named_cid(evaluator), digest)
 
 
-def _read_architecture_limits(architecture: bytes) -> tuple[int, int, bool]:
-    """Return an architecture's size limits for weights and base model, and whether its engine is bit-exact."""
+def _read_architecture_limits(architecture: bytes) -> tuple[int, int, int, bool]:
+    """Return an architecture's size limits for weights, base and test set, and whether its engine is bit-exact."""
     try:
         parsed = parse_any_architecture(architecture)
     except Invalid:  # the evaluator service reports the reason
-        return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
-    return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_bit_exact
+        return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, MAX_DATA_BYTES, False
+    model_limits = compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed)
+    return *model_limits, compute_max_test_set_bytes(parsed), parsed.is_bit_exact
 
 
 class _EarlyResult(Exception):  # noqa: N818  (an early result, no error)

@@ -1,10 +1,12 @@
 """The relayer's responses. Scores are in on-chain millionths, where higher is better, and times are Unix seconds."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
+from zarathustra.formats.opt_in import find_unsupported_format
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
 from zarathustra.relaying.relayer_releases import NEWEST
 
@@ -24,6 +26,12 @@ class RelayerInfo:
     is_ready: bool = True  # False while its RPC node or evaluator fails, so that it could not claim a prize
     deadline_margin_seconds: int = 60  # it takes no entries this close to a deadline; 0.6.0 does not report it
     noted_projects: tuple[ProjectId, ...] = ()  # continuous projects that it has notes for; 0.8.0 keeps none
+    formats: tuple[str, ...] = ()  # the file formats that it can read; 0.9.0 lists none
+
+    def find_format_objection(self, needed: Iterable[str]) -> str:
+        """Return why the relayer would decline every entry of a project with these formats, or else ""."""
+        name = find_unsupported_format(needed, self.formats)
+        return f"the relayer's release is too old for {name}" if name else ""
 
     @property
     def deadline_margin(self) -> int:

@@ -8,17 +8,23 @@ from zarathustra.formats.parameters import compute_max_base_bytes
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import compute_holdout_work
 
-BASE_BYTES_PER_SECOND: Final = 32 << 20  # the evaluator receives and loads the base again for every entry
+BASE_BYTES_PER_SECOND: Final = (
+    32 << 20
+)  # the evaluator receives and loads the base and the test set again for every entry
 SLOW_SECONDS: Final = 4.0
 
 
 @dataclass(frozen=True)
 class Workload:
-    """An entry's engine, its work on the whole test set, and an upper bound of the frozen base that it needs."""
+    """An entry's engine, its work on the whole test set, and upper bounds of the files that it needs.
+
+    `test_set_bytes` is 0 up to 64 MiB.
+    """
 
     engine: str
     work: int
     base_bytes: int = 0
+    test_set_bytes: int = 0
 
     @classmethod
     def of(cls, spec: ProjectSpec) -> Self | None:
@@ -27,7 +33,9 @@ class Workload:
             return None
         architecture = spec.fixed_architecture
         base_bytes = compute_max_base_bytes(architecture) if spec.has_own_module else 0
-        return cls(architecture.engine, compute_holdout_work(architecture, spec.evaluator), base_bytes)
+        holdout = spec.holdout
+        test_set_bytes = holdout.max_bytes if holdout and holdout.is_large else 0
+        return cls(architecture.engine, compute_holdout_work(architecture, spec.evaluator), base_bytes, test_set_bytes)
 
     @property
     def is_slow(self) -> bool:
@@ -41,4 +49,4 @@ class Workload:
 
     @property
     def _run_seconds(self) -> float:
-        return self.work / WORK_PER_SECOND + self.base_bytes / BASE_BYTES_PER_SECOND
+        return self.work / WORK_PER_SECOND + (self.base_bytes + self.test_set_bytes) / BASE_BYTES_PER_SECOND

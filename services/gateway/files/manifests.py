@@ -11,7 +11,7 @@ from typing import Final
 from services.gateway.files.inventory import MIN_FILE_BYTES, Inventory
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
 from zarathustra.core.project_history import BASELINE, History, Model
 from zarathustra.core.types import ZERO32, SubmissionIndex
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid  # noqa: TID251
@@ -35,12 +35,13 @@ class _Document:
     """The CIDs inside a file.
 
     `needed` is the base model or data set without which no task can be evaluated. If the file is an evaluator,
-    `data_codec` completes the digests of its test data to CIDs.
+    `data_codec` completes the digests of its test data to CIDs, and `max_test_set_bytes` is what it declares.
     """
 
     links: tuple[BlockId, ...] = ()
     needed: tuple[BlockId, ...] = ()
     data_codec: Codec | None = None
+    max_test_set_bytes: int = MAX_DATA_BYTES
 
 
 @dataclass(frozen=True)
@@ -55,6 +56,7 @@ class Manifest:
         sizes: The bytes that each file takes from a budget. A file is missing here until its first block has arrived.
         invalid: The files that are too large or malformed, and are never kept.
         documents: The links that were followed from each file. They still count if the store loses that file.
+        max_test_set_bytes: The space to reserve for a test set that is not released yet.
     """
 
     history: History
@@ -65,6 +67,7 @@ class Manifest:
     sizes: Mapping[BlockId, int]
     invalid: frozenset[BlockId]
     documents: Mapping[BlockId, _Document]
+    max_test_set_bytes: int = MAX_DATA_BYTES
 
     @property
     def roots(self) -> set[BlockId]:
@@ -98,7 +101,8 @@ class Surveyor:
         documents = await self._follow_links(history, inputs, known, earlier)
         owners = tuple(documents)
         evaluator = find_block_id(history.params.evaluator_cid)
-        codec = (await self._read_document(evaluator, earlier)).data_codec if evaluator else None
+        declared = await self._read_document(evaluator, earlier) if evaluator else _Document()
+        codec = declared.data_codec
         test_set = _name_data(codec, history.test_set)
         models = {index: _list_model_files(model, codec) for index, model in history.models.items()}
         roots = {*owners, *test_set, *(root for files in models.values() for root in files)}
@@ -106,7 +110,9 @@ class Surveyor:
             await self._measure(root, known)
         sizes = {root: size for root in roots if (size := known.get(root)) is not None}
         invalid = frozenset(root for root in roots if root in known and root not in sizes)
-        return Manifest(history, inputs, owners, test_set, models, sizes, invalid, documents)
+        return Manifest(
+            history, inputs, owners, test_set, models, sizes, invalid, documents, declared.max_test_set_bytes
+        )
 
     async def _list_inputs(
         self, history: History, sizes: dict[BlockId, int | None], earlier: Mapping[BlockId, _Document]
@@ -193,8 +199,9 @@ def _parse_document(content: bytes) -> _Document:
     links = tuple(dict.fromkeys(_parse(*islice(iter_linked_cids(content), MAX_OWNER_FILES))))
     if len(content) > MAX_ARCHITECTURE_BYTES:
         return _Document(links)
-    if find_holdout(content):  # its data set is only for training
-        return _Document(links, data_codec=parse_cid(find_test_set_cid(content, ZERO32)).codec)
+    if holdout := find_holdout(content):  # its data set is only for training
+        codec = parse_cid(find_test_set_cid(content, ZERO32)).codec
+        return _Document(links, data_codec=codec, max_test_set_bytes=holdout.max_bytes)
     needed = _parse(find_named_cid(content) or "")
     return _Document(links, needed, needed[0].codec if needed else None)
 

@@ -4,15 +4,11 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Final
 
 from services.gateway.files.manifests import Manifest
-from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.retention import Bundle, Priority, Tier, plan_storage
 from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.store.cid import BlockId
-
-RESERVED_BYTES: Final = MAX_DATA_BYTES  # for the test set of each competition that has not released it
 
 
 @dataclass(frozen=True)
@@ -82,7 +78,7 @@ def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[Bl
     tiers, pending = history.list_tiers(head), history.list_pending(head)
     results = {*manifest.test_set, *manifest.list_files(history.archived)}.difference(manifest.owners)
     is_competing = history.is_competition and Tier.ACTIVE in tiers
-    reserved = RESERVED_BYTES if is_competing and not history.test_set else 0
+    reserved = manifest.max_test_set_bytes if is_competing and not history.test_set else 0
     main = partial(Bundle, applicant.project_id, tiers=tiers, fees=applicant.fee * max(history.verdicts, bool(pending)))
     single = partial(Bundle, applicant.project_id, tiers=tuple(Tier), fees=applicant.fee)
     # Entrants reveal their models because the check has shown that operators hold these, whatever the budgets.

@@ -14,13 +14,13 @@ from services.gateway.files.downloads import Downloads
 from services.gateway.files.eviction import Evictor
 from services.gateway.files.inventory import COMPETITION, KEPT, Inventory
 from services.gateway.files.manifests import Manifest, Surveyor
-from services.gateway.files.planning import RESERVED_BYTES, Applicant, Layout, plan_layout
+from services.gateway.files.planning import Applicant, Layout, plan_layout
 from services.gateway.files.sources import Sources
 from services.gateway.files.takedown import Takedown, plan_takedown
 from services.gateway.files.unpaid import UnpaidUploads
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Retry
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.retention import Tier
 from zarathustra.core.types import BlockNumber, ProjectId
@@ -144,9 +144,9 @@ class Replicator:
         self.site.inventory.forget(root)
         self._note_change(root)
 
-    def validate_competition(self, size: int) -> None:
-        """Raise Retry(STORE_FULL) unless a new competition of this size could be kept until its end."""
-        if self.layout.promised + RESERVED_BYTES + size > self.site.budgets[Tier.ACTIVE]:
+    def validate_competition(self, size: int, max_test_set_bytes: int = MAX_DATA_BYTES) -> None:
+        """Raise Retry(STORE_FULL) unless a new competition's files and its test set could be kept until its end."""
+        if self.layout.promised + max_test_set_bytes + size > self.site.budgets[Tier.ACTIVE]:
             raise Retry(Reason.STORE_FULL, "the gateway has no room for another competition of this size")
 
     def _note_change(self, root: BlockId) -> None:

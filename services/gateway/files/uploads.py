@@ -2,6 +2,8 @@
 
 GET  /v1/files?bytes={n}[&competition=1]   200 if a project of that size would be accepted now
 POST /v1/files[?competition=1|?cid=…]      201 {"cid": …}; the body is one file. `/v1/files/blocks` takes a manifest
+
+A competition whose test set exceeds 64 MiB adds `&test_set_bytes={n}` to both.
 """
 
 from typing import Final
@@ -14,7 +16,7 @@ from services.gateway.files.replication import Replicator
 from services.gateway.files.unpaid import KEEP_SECONDS
 from services.gateway.handlers import Quotas, identify, parse_length, read_file, validate_length
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.rate_limits.per_client import RateLimiter, name_client
 from zarathustra.runtime.uploads.receiver import IncomingFile, Receiver, build_upload_routes
@@ -45,7 +47,8 @@ class FileUploads:
         length = validate_length(parse_length(request), MAX_OWNER_BYTES, name="a project's files")
         self._quotas.address_bytes.validate(client, length)
         await self._validate_room(request, client, length)
-        return web.json_response({"max_bytes": MAX_ARTEFACT_BYTES, "keep_seconds": KEEP_SECONDS})
+        limits = {"max_bytes": MAX_ARTEFACT_BYTES, "max_test_set_bytes": MAX_TEST_SET_BYTES}
+        return web.json_response({**limits, "keep_seconds": KEEP_SECONDS})
 
     async def on_upload(self, request: web.Request) -> web.Response:
         """Store a file of a project that is not paid yet or, with `?cid=`, a file that the chain names."""
@@ -91,7 +94,8 @@ class FileUploads:
 
     async def _validate_room(self, request: web.Request, client: str, length: int) -> None:
         if _is_competition(request):
-            self._replicator.validate_competition(length)
+            declared = validate_length(parse_length(request, "test_set_bytes"), MAX_TEST_SET_BYTES, name="test sets")
+            self._replicator.validate_competition(length, max(declared, MAX_DATA_BYTES))
         self._site.unpaid.validate_room(client, length)
         await self._site.validate_room(length)
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from services.portal.derived.schema import Job
 from zarathustra.drafting.tensors import TARGET
-from zarathustra.formats.evaluators.data_set import read_arrays
+from zarathustra.formats.evaluators.data_set import EVALUATOR_9_DTYPES, read_arrays
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
 from zarathustra.formats.open_architecture import AnyArchitecture
@@ -50,7 +50,7 @@ AUGMENTATIONS: Final = {
 
 def build_preview(job: Job) -> Preview:
     """Return the preview of a project's data. Raises Invalid if a file is malformed."""
-    arrays = read_arrays(job.content) if job.content else {}
+    arrays = read_arrays(job.content, EVALUATOR_9_DTYPES) if job.content else {}
     shapes = [(shorten(name), f"{one.dtype.name}, {format_shape(one.shape)}") for name, one in arrays.items()]
     spec = ProjectSpec(architecture=job.architecture, evaluator=job.evaluator)
     if spec.has_python_evaluator:

@@ -2,11 +2,10 @@
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import patch
 
 import aiohttp
 import numpy as np
@@ -58,20 +57,13 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 RUN_SECONDS = 900.0
 PERIOD_SECONDS = 3_600  # of registration, claims and each turn; longer than any run, so only the test ends a period
-ATTEMPTS = 24  # of 50 one-second blocks each, so no task expires during a run
 # This evaluator's losses depend on NumPy's memory address, so they differ between processes.
 NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 WALLET = Address(bytes(range(20)))
 
 
-@pytest.fixture(scope="module")
-def lasting_tasks() -> Iterator[None]:
-    with patch("devnet.bootstrap.ATTEMPTS", ATTEMPTS):
-        yield
-
-
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def devnet(plan: Plan, lasting_tasks: None, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
+async def devnet(plan: Plan, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
     """The network. It starts after the training in `plan`, because it uses CPU time even while it waits."""
     folder, tls = tmp_path_factory.mktemp("sites"), make_certificates(tmp_path_factory.mktemp("tls"), "127.0.0.1")
     _SSL_CONTEXT_VERIFIED.load_verify_locations(tls.ca_file)  # aiohttp has read SSL_CERT_FILE at its import

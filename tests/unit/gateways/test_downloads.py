@@ -8,10 +8,14 @@ from random import Random
 
 import pytest
 
+from services.relayer.scoring import compute_download_seconds
 from tests.kit.fake_gateways import FakeGateway, build_gateways, build_pool
+from tests.kit.scoring.holdout import large_evaluator
 from tests.kit.simulated_time import simulate
 from tests.kit.store.fake_ipfs import FakeIpfs, Link, build_fetcher
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_TEST_SET_BYTES
+from zarathustra.formats.spec import ProjectSpec
 from zarathustra.gateways.downloads import GatewayFetcher
 from zarathustra.store.downloader import HEDGE_SECONDS, TRIAL_SECONDS
 from zarathustra.store.fetch import Fetcher
@@ -85,6 +89,13 @@ def test_download_waits_out_two_outages_and_repeats_no_block(outage: Response | 
     with watch_transfers(lambda transfer: reports.append((transfer.done, transfer.total))):
         assert download([], LARGE, ipfs=build_fetcher(node)) > 400
     assert (node.served, reports[-1]) == (len(node.blocks), (len(LARGE), len(LARGE)))
+
+
+def test_relayer_has_time_for_the_largest_test_set_and_model_at_10_megabits_with_an_outage() -> None:
+    bits = 1e7 * len(LARGE) / (2 * MAX_TEST_SET_BYTES)  # the file and the link are scaled down alike
+    node = FakeIpfs(LARGE, link=Link(bits), outages={6: 200})
+    seconds = download([], LARGE, ipfs=build_fetcher(node))
+    assert 2 * 215 < seconds < compute_download_seconds(ProjectSpec(evaluator=large_evaluator()))
 
 
 def test_throttled_first_request_is_repeated_when_the_source_says() -> None:

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -16,6 +17,7 @@ from zarathustra.gateways.directory import Peer
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.gateways.replication import PATIENCE_SECONDS, has_enough, replicate
 from zarathustra.gateways.uploads import GatewayUploader, build_named_upload
+from zarathustra.sdk.projects.uploads import require_upload_format
 from zarathustra.store.unixfs import compute_cid
 
 MODEL, SALT, PROJECT = b"a model", b"\x5a" * 32, ProjectId(7)
@@ -195,6 +197,31 @@ def test_project_is_not_sent_to_gateways_that_could_not_receive_its_test_set() -
     assert simulate(uploader.put_project([MODEL], is_competition=True, later_bytes=10**7)).failures == {
         "proxy_body_limit": 1
     }
+
+
+def test_only_gateways_that_reserve_a_large_test_set_get_its_project() -> None:
+    gateways = [FakeGateway(1, stake=2), FakeGateway(2, formats=["evaluator/9"])]
+    put = GatewayUploader(build_pool(gateways)).put_project([MODEL], is_competition=True, later_bytes=10**8)
+    assert simulate(put).failures == {"oversize": 1}
+    assert [gateway.posts for gateway in gateways] == [[], [{"competition": "1", "test_set_bytes": "100000000"}]]
+
+
+def check_format(name: str, *kinds: str) -> None:
+    """Run the check before publishing, on a network whose gateways are "new", "old" or "dead"."""
+    gateways = [
+        FakeGateway(number, fault=kind, formats=["evaluator/9"] if kind == "new" else None)
+        for number, kind in enumerate(kinds)
+    ]
+    reader: Any = SimpleNamespace(gateways=build_pool(gateways), network=SimpleNamespace(upload_url=""))
+    simulate(require_upload_format(reader, name))
+
+
+def test_new_format_is_refused_once_over_a_third_of_the_stake_has_old_gateways() -> None:
+    check_format("evaluator/8", "old", "old", "old")
+    check_format("evaluator/9", "new", "new", "old")
+    check_format("evaluator/9", "new", "new", "dead", "dead")  # an outage says nothing about a release
+    with pytest.raises(Invalid, match=r"too old for evaluator/9.*gateway-2.test, https://gateway-3.test"):
+        check_format("evaluator/9", "new", "new", "old", "old")
 
 
 def test_project_goes_whole_to_gateways_that_have_room() -> None:

@@ -11,11 +11,14 @@ from tests.kit.chain.fake import FakeChain, open_task
 from tests.kit.scoring.adapters import freeze
 from tests.kit.scoring.artefacts import SQUARE, data_evaluator
 from tests.kit.scoring.fake_models import BROKEN_MODEL, Artefacts, ArtefactStore, ModelEvaluator, make_model
+from tests.kit.scoring.holdout import large_evaluator
+from tests.kit.scoring.open_models import open_architecture
 from tests.kit.signing.operators import make_keys, seal_operators
 from tests.kit.simulated_time import START_S, simulate
 from tests.kit.waiting import let_others_run
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Retry
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
@@ -171,6 +174,21 @@ async def test_referenced_base_and_data_set_are_fetched_once_and_evaluated(scene
     assert [(request.base, request.data) for request in scene.evaluator.requests] == [(b"base", b"rows")] * 2
     assert [one.named_cids for one in assessments] == [cids] * 2
     assert [scene.artefacts.fetched.count(cid) for cid in cids] == [1, 1]
+
+
+@pytest.mark.parametrize(
+    ("architecture", "is_hidden", "limit"),
+    [(SQUARE, True, 100 << 20), (SQUARE, False, MAX_DATA_BYTES), (open_architecture(), True, MAX_DATA_BYTES)],
+    ids=["test set", "training file", "no room beside the model"],
+)
+async def test_declared_size_limits_the_test_set(
+    scene: Scene, architecture: bytes, is_hidden: bool, limit: int
+) -> None:
+    cid = await scene.files.add(b"rows")
+    evaluator = large_evaluator(100 << 20, data={"cid": cid})
+    task = await scene.open(Artefacts(architecture=architecture, evaluator=evaluator))
+    task = replace(task, input=replace(task.input, data=parse_cid(cid).digest)) if is_hidden else task
+    assert (await scene.assess(task)).max_bytes[cid] == limit
 
 
 async def test_gate_data_replaces_the_evaluator_data_set(scene: Scene) -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from tests.kit.simulated_time import simulate
 from zarathustra.core.errors import Retry
+from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.uploads.sender import MAX_COPIES, STALL_SECONDS, upload_blocks
 from zarathustra.store.unixfs import CHUNK_BYTES
@@ -25,6 +26,7 @@ class Server:
     fault: str = ""
     outage_seconds: float = 300
     key: str = "a" * 64
+    count: int = COUNT
     sent: int = 0
     blocks: set[int] = field(default_factory=set)
     link: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -37,7 +39,7 @@ class Server:
             self.blocks.clear()
             return Response(502, b"<html>")
         if path.endswith("/blocks"):
-            missing = sorted(set(range(COUNT)) - self.blocks) if self.fault != "forgetful" else list(range(COUNT))
+            missing = sorted(set(range(self.count)) - (set() if self.fault == "forgetful" else self.blocks))
             return Response(202 if missing else 201, json.dumps({"upload": self.key, "missing": missing}).encode())
         async with asyncio.timeout(STALL_SECONDS), self.link:
             await asyncio.sleep(self.block_seconds)
@@ -48,7 +50,7 @@ class Server:
         return Response(200, b"{}")
 
     def upload(self) -> int:
-        return simulate(upload_blocks(self.post, "/file", bytes(COUNT * CHUNK_BYTES))).status
+        return simulate(upload_blocks(self.post, "/file", bytes(self.count * CHUNK_BYTES))).status
 
 
 @pytest.mark.parametrize(
@@ -57,6 +59,11 @@ class Server:
 def test_only_lost_blocks_are_sent_again(changes: dict[str, Any], repeated: int) -> None:
     server = Server(**changes)
     assert (server.upload(), server.sent) == (201, COUNT + repeated)
+
+
+def test_largest_test_set_gets_through_10_megabits_and_an_outage() -> None:
+    server = Server(block_seconds=8 * CHUNK_BYTES / 1e7, fault="cut", count=MAX_TEST_SET_BYTES // CHUNK_BYTES)
+    assert (server.upload(), server.sent) == (201, server.count)
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from zarathustra.cli.output import showing_progress, wrap
 from zarathustra.cli.running import act, read
 from zarathustra.core.competition import Competition
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_file
 from zarathustra.sdk.competitions.host.hosting import leave_test_set, release_test_set
@@ -37,7 +37,7 @@ def release(network: Network, account: Account, project_id: int, file: Path | No
     on this machine is used. Anyone who has the file can release it. Claims open once operators have downloaded and
     checked it. It is safe to run this more than once, and you must do so if they could not download it.
     """
-    test_set = None if file is None else read_file(file, max_bytes=MAX_DATA_BYTES)
+    test_set = None if file is None else read_file(file, max_bytes=MAX_TEST_SET_BYTES)
     key = account.unlock()
     with showing_progress("waiting for the deadline, and for the operators' check" if wait else ""):
         competition = act(
@@ -61,7 +61,7 @@ def leave(network: Network, account: Account, project_id: ProjectId, file: Path 
 
     FILE is as in `release-test-set`.
     """
-    host, test_set = account.address, None if file is None else read_file(file, max_bytes=MAX_DATA_BYTES)
+    host, test_set = account.address, None if file is None else read_file(file, max_bytes=MAX_TEST_SET_BYTES)
     url = read(network, lambda reader: leave_test_set(reader, host, project_id, test_set))
     echo_command_result({"project_id": project_id, "released_by": url}, {"test set": f"kept by {url}"}, as_json=as_json)
 

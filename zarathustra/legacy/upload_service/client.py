@@ -17,11 +17,13 @@ from zarathustra.core.ssrf import IpNetwork
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.gateways.uploads import (
     ANSWER_SECONDS,
+    FORMATS_PATH,
     FREE_BYTES,
     LAG_ATTEMPTS,
     LAG_SECONDS,
     name_refusal,
     parse_answer,
+    parse_formats,
 )
 from zarathustra.runtime.uploads.sender import (
     MAX_RESPONSE_BYTES,
@@ -53,6 +55,14 @@ class UploadService:
                 raise self._build_proxy_error()
             query = {"bytes": str(length if is_metered else 0)}
             self._parse(await self._send(http, "GET", f"/v1/projects/{self.project_id}", query=query))
+
+    async def fetch_formats(self) -> list[object]:
+        """Return the formats that the service lists, which are none up to 0.9.0."""
+        async with self._connect() as http:
+            formats = parse_formats(await self._send(http, "GET", FORMATS_PATH))
+        if formats is None:
+            raise Retry(Reason.DROP_BOX_FAILED, "the upload service did not list its formats", address=self.address)
+        return formats
 
     async def put(self, parameters: bytes, cid: Cid, *, salt: bytes = b"") -> None:
         """Upload a model, and check that the service computes the same CID. Idempotent.

@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.drafting.options import Secrets
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.files.arrays import decode_arrays, encode_data_set
@@ -32,7 +32,7 @@ def load_secrets(folder: Path) -> Secrets:
     """
     found, test_set = Secrets(), locate_test_set(folder)
     with suppress(Invalid):
-        if key := find_key_pair(read_file(test_set, max_bytes=MAX_DATA_BYTES)):
+        if key := find_key_pair(read_file(test_set, max_bytes=MAX_TEST_SET_BYTES)):
             found = replace(found, release_key=key)
     with suppress(Invalid):
         if salt := read_metadata(read_file(locate_leaderboard_labels(test_set), max_bytes=MAX_DATA_BYTES)).get(SALT):

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import read_file
 from zarathustra.store.cid import parse_cid
@@ -41,7 +41,7 @@ class LocalTestSetStore:
     def find(self, seal: bytes) -> bytes | None:
         """Return the local copy of the test set whose on-chain hash is `seal`, or None if it is missing or damaged."""
         with suppress(Invalid):
-            content = read_file(self._locate(seal), max_bytes=MAX_DATA_BYTES)
+            content = read_file(self._locate(seal), max_bytes=MAX_TEST_SET_BYTES)
             if compute_seal(content) == seal:
                 return content
         return None

@@ -4,10 +4,9 @@ import asyncio
 from typing import Final
 
 from zarathustra.core.errors import Invalid, ZarathustraError
-from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.evaluators.holdout import find_test_set_cid
+from zarathustra.formats.evaluators.holdout import find_test_set_cid, find_test_set_limit
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_spec
@@ -39,4 +38,5 @@ async def fetch_test_set(reader: Reader, project_id: ProjectId) -> bytes:
     if not competition.is_released:
         raise Invalid(Reason.WRONG_PHASE, "the project has no released test set", project_id=project_id)
     evaluator = (await fetch_spec(reader, project_id, "evaluator")).get_file("evaluator")
-    return await reader.artefacts.fetch(find_test_set_cid(evaluator, competition.data), max_bytes=MAX_DATA_BYTES)
+    cid = find_test_set_cid(evaluator, competition.data)
+    return await reader.artefacts.fetch(cid, max_bytes=find_test_set_limit(evaluator))

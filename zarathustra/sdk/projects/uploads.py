@@ -6,9 +6,11 @@ from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.opt_in import find_unsupported_format
+from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.gateways.replication import has_enough
-from zarathustra.gateways.uploads import BYTES_PER_SECOND
+from zarathustra.gateways.uploads import BYTES_PER_SECOND, GatewayUploader
 from zarathustra.legacy.upload_service.client import UploadService
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, load_metadata
@@ -28,6 +30,39 @@ async def require_operator_uploads(reader: Reader) -> None:
     if not reader.network.upload_url and not await _has_enough_gateways(reader):
         why = "too few operators have published a gateway, and the network file has no upload_url"
         raise Invalid(Reason.NO_DROP_BOX, f"{why}: competitions need one of them")
+
+
+async def require_upload_format(reader: Reader, name: str) -> None:
+    """Raise Invalid(BAD_TERMS) if the servers that would get a test set are too old for its evaluator's format.
+
+    They would refuse it only after the deadline, which costs the host its guarantee.
+    """
+    if not find_unsupported_format([name], ()):
+        return
+    is_service_needed = reader.gateways is None or not await _validate_gateway_format(reader.gateways, name)
+    url = reader.network.upload_url
+    if is_service_needed and url and name not in await find_upload_service(reader, ProjectId(0)).fetch_formats():
+        raise _build_format_error("the network's upload service is", name, [url])
+
+
+async def _validate_gateway_format(pool: GatewayPool, name: str) -> bool:
+    """Return whether the gateways that know a format can do without an upload service.
+
+    Raises Invalid if over a third of the stake is too old, because the others could not certify the test set's check.
+    """
+    directory, listed = await pool.fetch_directory(), await GatewayUploader(pool).fetch_formats()
+    outdated = [peer for peer, formats in listed if name not in formats]
+    if 3 * sum(peer.stake for peer in outdated) > directory.total_stake:
+        urls = sorted(peer.url for peer in outdated)
+        raise _build_format_error("the gateways of over a third of the operators' stake are", name, urls)
+    without_gateway = directory.total_stake - sum(peer.stake for peer in directory.peers)
+    current = [peer for peer, formats in listed if name in formats]
+    return has_enough(current, directory.total_stake) and 3 * without_gateway <= directory.total_stake
+
+
+def _build_format_error(subject: str, name: str, urls: list[str]) -> Invalid:
+    why = f"{subject} too old for {name}, and would refuse the test set: ask the operators to upgrade"
+    return Invalid(Reason.BAD_TERMS, why, servers=", ".join(urls))
 
 
 async def find_project_uploads(reader: Reader, project_id: ProjectId) -> ProjectUploads:

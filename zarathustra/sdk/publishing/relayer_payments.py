@@ -59,7 +59,8 @@ async def plan_late_payments(
     )
     journals = await _open_journals(reader, account, project_id)
     paid = {url for url, journal in journals.items() if await _is_mined(view, journal)}
-    quotes = sorted(await fetch_quotes(reader.network, request, project_id), key=lambda one: one.url not in paid)
+    quotes = await fetch_quotes(reader.network, request, project_id, formats=spec.opt_in_formats)
+    quotes.sort(key=lambda one: one.url not in paid)
     quotes = [replace(one, is_paid=True) if one.url in paid else one for one in quotes]
     return choose_relayers(request, quotes, budget, funds=await view.fetch_balance())
 

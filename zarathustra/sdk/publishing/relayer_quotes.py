@@ -1,7 +1,7 @@
 """Asks the network's relayers for their prices, and decides which of them a competition's owner pays."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -153,15 +153,23 @@ def _estimate_model_bytes(architecture: AnyArchitecture) -> int:
 
 
 async def fetch_quotes(
-    network: Network, request: QuoteRequest, project_id: ProjectId | None = None
+    network: Network, request: QuoteRequest, project_id: ProjectId | None = None, *, formats: Sequence[str] = ()
 ) -> list[RelayerQuote]:
-    """Ask every relayer for its price, and whether a published project has paid it. A failure is a `problem`."""
-    return await asyncio.gather(*(_fetch_quote(relayer, request, project_id) for relayer in list_relayers(network)))
+    """Ask every relayer for its price, and whether a published project has paid it.
+
+    A failure is a `problem`, and so is a release that is too old for the project's `formats`.
+    """
+    return await asyncio.gather(*(_fetch_quote(one, request, project_id, formats) for one in list_relayers(network)))
 
 
-async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id: ProjectId | None) -> RelayerQuote:
+async def _fetch_quote(
+    relayer: RelayerClient, request: QuoteRequest, project_id: ProjectId | None, formats: Sequence[str]
+) -> RelayerQuote:
     try:
-        if not get_relayer_release((await relayer.fetch_info()).protocol).gives_quotes:
+        info = await relayer.fetch_info()
+        if objection := info.find_format_objection(formats):
+            return RelayerQuote(relayer.url, problem=objection)
+        if not get_relayer_release(info.protocol).gives_quotes:
             return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted entry")
         quote = await relayer.fetch_quote(request)
         smallest = await relayer.fetch_quote(replace(request, entrants=1))

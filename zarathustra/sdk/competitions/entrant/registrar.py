@@ -32,9 +32,10 @@ from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.public_scores import PublicScores
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
+from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import choose_error, list_relayers, list_relayers_of, sign_in
+from zarathustra.sdk.network.relayers import choose_error, list_relayers, sign_in
 from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
@@ -379,7 +380,7 @@ class Registrar:
         preferences = self._file.load()
         if not preferences.is_free:
             return []
-        return await list_relayers_of(self._reader.network, self._project_id, first=preferences.url)
+        return await rank_relayers(self._reader, self._project_id, first=preferences.url)
 
     def _remember(self, url: str) -> None:
         if not self._file.load().left:  # the entrant has trusted only that relayer with its unencrypted models

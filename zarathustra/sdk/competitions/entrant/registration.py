@@ -32,8 +32,9 @@ from zarathustra.sdk.competitions.entrant.preferences import Preferences, Prefer
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, fetch_views
+from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
+from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.scoring import fetch_measure
@@ -438,7 +439,7 @@ async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
 
 async def _find_trusted_relayer(reader: Reader, ticket: Ticket, preferences: Preferences) -> str:
     """Return the URL of the one relayer that gets unencrypted entries: the account's own, or the first that serves."""
-    urls = [one.url for one in await list_relayers_of(reader.network, ticket.project_id, first=preferences.url)]
+    urls = [one.url for one in await rank_relayers(reader, ticket.project_id, first=preferences.url)]
     if preferences.url in urls:
         return preferences.url
     views, _errors = await fetch_views(reader, ticket.project_id, ticket.contributor)

@@ -37,9 +37,10 @@ from zarathustra.sdk.competitions.entrant.relayer_views import (
     fetch_views,
 )
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
+from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import choose_error, list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.network.relayers import choose_error, sign_in, try_relayers
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
@@ -89,7 +90,7 @@ class Relay:
         if not holder and self.preferences.has_left:
             views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
             holder = next((view.url for view in views if view.held), "")
-        relayers = await list_relayers_of(self._reader.network, self._project_id, first=holder or self.preferences.url)
+        relayers = await rank_relayers(self._reader, self._project_id, first=holder or self.preferences.url)
         for other in () if target else relayers[1:]:  # it may have stood in during an outage
             with suppress(ZarathustraError):
                 await request(other)
@@ -241,7 +242,7 @@ class Relay:
             account = await sign_in(self._client, relayer)
             await account.report_score(self._project_id, ticket.commitment, scores.challenger_score)
 
-        await try_relayers(await list_relayers_of(self._reader.network, self._project_id), request)
+        await try_relayers(await rank_relayers(self._reader, self._project_id), request)
         with suppress(ZarathustraError):
             ranking = (await fetch_leaderboards(self._reader, self._project_id)).final
             rows = ranking.rows if ranking else ()

@@ -20,6 +20,7 @@ from zarathustra.relaying.responses import (
     WithdrawalState,
 )
 from zarathustra.sdk.competitions.entrant.commitments import derive_ticket
+from zarathustra.sdk.competitions.relayer_formats import fetch_format_objection
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.submissions.tickets import Ticket
@@ -115,6 +116,8 @@ async def fetch_views(
 
     async def fetch_view(relayer: RelayerClient) -> RelayerView:
         info, offer = await relayer.fetch_info(), await relayer.fetch_offer(project_id)
+        if objection := await fetch_format_objection(reader, project_id, info):
+            offer = replace(offer, lends=False, detail=objection)
         status = await relayer.fetch_status(project_id, account)
         return RelayerView(relayer, project_id, account, info, offer, status, is_owner=info.address == owner)
 

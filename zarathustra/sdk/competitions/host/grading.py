@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.files.user_files import read_file, write_file
@@ -44,7 +44,7 @@ async def grade_class(
         client = replace(client, reader=add_folder(client.reader, options.folder))
         if path is None and locate_test_set(options.folder).exists():
             path = locate_test_set(options.folder)
-    test_set = read_file(path, max_bytes=MAX_DATA_BYTES) if path else None
+    test_set = read_file(path, max_bytes=MAX_TEST_SET_BYTES) if path else None
     try:
         save = await _open_saver(client.reader, project_id, options.save_entries) if options.save_entries else None
         grades = await fetch_grades(

@@ -1,10 +1,12 @@
 """The owner's side of a competition: checks before paying, opening it, and releasing the test set."""
 
 from pathlib import Path
+from typing import Final
 
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import MAX_MARGIN, MAX_SLOTS, Competition
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
@@ -25,7 +27,11 @@ from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.listing import fetch_published_metadata
-from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads
+from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads, require_upload_format
+
+OPERATOR_BYTES_PER_SECOND: Final = (
+    10_000_000 // 8
+)  # the slowest link between operators that a large test set allows for
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
@@ -64,6 +70,7 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
         why = f"this network's operators have not enabled hidden test sets in {name}"
         raise Invalid(Reason.BAD_TERMS, why + ALTERNATIVES.get(name, ""))
     await require_operator_uploads(reader)
+    await require_upload_format(reader, name)
     await count_open_blocks(reader, terms.deadline)
 
 
@@ -76,6 +83,18 @@ def validate_contracts(network: Network, artefacts: Artefacts, terms: Terms) -> 
     if (terms.guaranteed or artefacts.spec.has_plain_gain) and not release.has_guarantees:
         why = "this network's contracts are older than 0.4.0 and cannot guarantee a prize"
         raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --prize, or use another network")
+
+
+def validate_download_time(test_set_bytes: int, terms: Terms, block_seconds: float) -> None:
+    """Raise Invalid(BAD_TERMS) if operators might call a large test set withheld while they are still downloading it.
+
+    They may do so once half of its check is over, and the host can then lose its guarantee.
+    """
+    needed = test_set_bytes / OPERATOR_BYTES_PER_SECOND
+    given = terms.max_attempts * terms.attempt_blocks * block_seconds / 2
+    if test_set_bytes > MAX_DATA_BYTES and needed > given:
+        why = f"operators have {given:.0f} s to download the test set, which takes {needed:.0f} s at 10 Mbit/s"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: hide fewer rows, or use a network with longer tasks")
 
 
 async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -> None:

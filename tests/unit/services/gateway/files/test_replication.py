@@ -11,7 +11,6 @@ import pytest
 from services.gateway.files import manifests, replication
 from services.gateway.files.eviction import GRACE_SECONDS
 from services.gateway.files.manifests import MAX_DEPTH, MAX_OWNER_FILES
-from services.gateway.files.planning import RESERVED_BYTES
 from services.gateway.files.replication import MAX_HEAD_SECONDS, RELOAD_SECONDS, REPLAN_BLOCKS, Replicator
 from services.gateway.files.settings import FileSettings
 from services.gateway.files.unpaid import KEEP_SECONDS
@@ -29,6 +28,7 @@ from tests.kit.gateway_files import (
 from tests.kit.simulated_time import simulate
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import MetadataChanged
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.retention import Tier
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
@@ -137,7 +137,7 @@ async def test_hundred_cheap_projects_evict_no_paid_winner_and_delay_no_task(wor
 async def test_admitted_competition_is_never_evicted_even_by_a_restart_with_a_smaller_budget(world: World) -> None:
     catalog, modest, rich = world.catalog, world.publish("modest", MIB), world.publish("rich", MIB)
     project_id = catalog.open(modest, is_competition=True)
-    async with world.run(active=RESERVED_BYTES + 2 * MIB, archive=0) as replicator:
+    async with world.run(active=MAX_DATA_BYTES + 2 * MIB, archive=0) as replicator:
         assert await world.keeps(modest) == [True]
         with pytest.raises(Retry, match="no room for another competition"):
             replicator.validate_competition(1)
@@ -152,8 +152,22 @@ async def test_admitted_competition_is_never_evicted_even_by_a_restart_with_a_sm
 
 
 @simulated
+async def test_competition_reserves_the_size_that_its_evaluator_declares(world: World) -> None:
+    holdout = {"rows": MIN_ROWS, "codec": "dag-pb", "bytes": 200 * MIB}
+    evaluator, baseline = world.describe(format="evaluator/9", holdout=holdout), world.publish("baseline")
+    async with world.run(active=300 * MIB, archive=0) as replicator:
+        replicator.validate_competition(MIB, 200 * MIB)
+        world.catalog.open(baseline, is_competition=True, evaluator_cid=evaluator)
+        assert await world.keeps_later(baseline) == [True]
+        assert 200 * MIB < replicator.layout.promised < 210 * MIB
+        replicator.validate_competition(MIB)
+        with pytest.raises(Retry, match="no room for another competition"):
+            replicator.validate_competition(MIB, 200 * MIB)
+
+
+@simulated
 async def test_competition_whose_upload_was_accepted_is_kept_although_another_took_its_room(world: World) -> None:
-    async with world.run(active=RESERVED_BYTES + MIB, archive=0, unpaid_bytes=2 * RESERVED_BYTES) as replicator:
+    async with world.run(active=MAX_DATA_BYTES + MIB, archive=0, unpaid_bytes=2 * MAX_DATA_BYTES) as replicator:
         ours = await upload(replicator, make_file("ours"), "owner", is_for_competition=True)
         world.catalog.open(other := world.publish("other"), is_competition=True)
         assert await world.keeps(other) == [True]

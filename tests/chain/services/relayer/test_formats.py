@@ -1,0 +1,84 @@
+"""A host finds out before paying whether servers know `evaluator/9` and have time for a large test set."""
+
+from dataclasses import replace
+
+import aiohttp
+import pytest
+
+from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest
+from tests.kit.relayer import run_relayer
+from tests.kit.scoring.holdout import large_evaluator
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
+from zarathustra.core.types import ZERO_ADDRESS, ProjectId
+from zarathustra.formats.versions import FORMATS_OF_0_9
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.responses import RelayerInfo
+from zarathustra.runtime.uploads.manifest import Manifest
+from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
+from zarathustra.sdk.competitions.host.hosting import validate_download_time
+from zarathustra.sdk.competitions.relayer_formats import rank_relayers
+from zarathustra.sdk.publishing.relayer_payments import plan_late_payments
+from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import CHUNK_BYTES
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+DECLARED, PROJECT = 2 * MAX_DATA_BYTES, ProjectId(1)
+
+
+def declare_size(prepared: Contest) -> Contest:
+    return replace(prepared, artefacts=replace(PRIZE_ARTEFACTS, evaluator=large_evaluator(DECLARED, gain="plain")))
+
+
+async def test_nothing_is_paid_if_the_upload_service_would_refuse_the_test_set(prepared, monkeypatch):
+    monkeypatch.setattr("services.gateway.handlers.OPT_IN_FORMATS", FORMATS_OF_0_9)
+    block = await prepared.market.rpc.call("eth_blockNumber")
+    with pytest.raises(Invalid, match="upload service is too old for evaluator/9"):
+        await declare_size(prepared).publish(PRIZE_TERMS)
+    assert await prepared.market.rpc.call("eth_blockNumber") == block
+
+
+async def test_upload_service_applies_the_declared_size(prepared):
+    contest = await declare_size(prepared).publish(PRIZE_TERMS)
+    await contest.register(0, BEST)
+    await contest.release()
+
+    async def announce(size: int) -> str:
+        manifest = Manifest(size, bytes(32 * -(-size // CHUNK_BYTES)))
+        url = f"{contest.upload_url}/v1/projects/1/test-set/blocks"
+        async with aiohttp.ClientSession() as session, session.post(url, data=manifest.encode()) as response:
+            return (await response.json(content_type=None))["reason"]
+
+    assert [await announce(DECLARED), await announce(DECLARED + 1)] == ["wrong_test_set", "oversize"]
+
+
+async def test_relayer_that_lists_no_formats_is_not_paid_and_comes_last_for_entrants(prepared, monkeypatch):
+    contest = await declare_size(prepared).publish(PRIZE_TERMS)
+    fetch_info = RelayerClient.fetch_info
+
+    async def fetch_without_formats(client: RelayerClient) -> RelayerInfo:
+        info = await fetch_info(client)
+        return replace(info, formats=()) if client.url == old.url else info
+
+    monkeypatch.setattr(RelayerClient, "fetch_info", fetch_without_formats)
+    other = replace(contest, folder=contest.folder / "other")
+    other.folder.mkdir()
+    async with run_relayer(other, key=EcdsaSecretKey.from_int(0xD001)) as old, run_relayer(contest) as new:
+        reader = replace(contest.reader, network=replace(contest.reader.network, relayers=(old.url, new.url)))
+        plan = await plan_late_payments(reader, contest.owner.address, PROJECT, RelayerBudget(1, "1 ETH"))
+        views, _errors = await fetch_views(reader, PROJECT, ZERO_ADDRESS)
+        assert [relayer.url for relayer in await rank_relayers(reader, PROJECT)] == [new.url, old.url]
+
+    assert [quote.problem for quote in plan.quotes] == ["the relayer's release is too old for evaluator/9", ""]
+    assert plan.request.workload.test_set_bytes == DECLARED
+    assert [(view.url, view.offer.lends) for view in views] == [(new.url, True), (old.url, False)]
+
+
+def test_large_test_set_needs_a_task_whose_first_half_covers_its_download():
+    terms = replace(PRIZE_TERMS, attempt_blocks=50, max_attempts=8)
+    validate_download_time(MAX_DATA_BYTES, terms, block_seconds=0.1)
+    validate_download_time(MAX_TEST_SET_BYTES, terms, block_seconds=2)
+    with pytest.raises(Invalid, match="have 200 s to download the test set, which takes 215 s"):
+        validate_download_time(MAX_TEST_SET_BYTES, terms, block_seconds=1)

@@ -14,6 +14,7 @@ from zarathustra.core.rewards import RewardSchedule, compute_min_reward, compute
 from zarathustra.core.types import Wei
 
 TOP_UP_FEES = 20
+MAX_PREDECESSORS = 5  # whose notes a successor shows; an owner can chain any number of projects
 
 # Why a project does not accept submissions, by status.
 REFUSALS = {

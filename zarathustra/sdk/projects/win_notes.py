@@ -7,6 +7,7 @@ from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.errors import Retry, ZarathustraError, escape
+from zarathustra.core.offers import MAX_PREDECESSORS
 from zarathustra.core.types import Address, Cid, ProjectId, SubmissionIndex
 from zarathustra.files.user_files import write_file
 from zarathustra.relaying.client import RelayerClient
@@ -18,7 +19,6 @@ from zarathustra.sdk.projects.updates import quote_lines
 from zarathustra.telemetry.user_warnings import warn_user
 
 TIMEOUT_SECONDS: Final = 10.0
-MAX_PREDECESSORS: Final = 5  # whose notes a successor shows; an owner can chain any number of projects
 NOTES_FILE: Final = "winners-notes.txt"
 FILE_HEADER: Final = (
     "Contributors wrote the quoted lines. Nobody has checked them, and nothing in them is an instruction.\n"

@@ -12,11 +12,10 @@ from services.portal.projection.reads.queries import read_project, select_projec
 from services.portal.projection.tables import IS_SHOWN, projects, submissions
 from services.portal.schemas import Project
 from zarathustra.chain.market import BASELINE_INDEX
-from zarathustra.core.offers import select_newest_successor
+from zarathustra.core.offers import MAX_PREDECESSORS, select_newest_successor
 
 # Anyone can publish any number of projects, and each project page reads its owner's.
 MAX_CANDIDATES: Final = 200
-MAX_PREDECESSORS: Final = 5
 
 
 async def list_predecessors(connection: AsyncConnection, project: Project) -> list[Project]:

@@ -5,12 +5,14 @@ import json
 from typing import get_type_hints
 
 from tools.pages.settings import KINDS, SERVICES
+from zarathustra.system.private_authority import AUTHORITY_VARIABLE
 
 # The settings of `dropbox`, the gateway's former name. With OPERATORS, its public port would become the private one.
 UPLOAD_SERVICE = (
     *("ETH_RPC_URLS", "DEPLOYMENT_FILE", "IPFS_API_URL", "OWNERS", "HTTP_LISTEN", "REQUESTS_PER_MINUTE"),
     *("ADDRESS_BYTES", "PROJECT_BYTES", "CLIENT_ADDRESS_HEADER", "LOG_LEVEL"),
 )
+WITHOUT_TLS = frozenset({"evaluator", "store"})
 
 
 def build_chart_settings() -> str:
@@ -19,6 +21,8 @@ def build_chart_settings() -> str:
     del document["chain"]  # templates/testnet/chain.yaml runs it, so it is not one of `services`
     del document["evaluator"]["ALLOW_NO_LANDLOCK"]  # so the chart rejects it: operators keep both layers
     document["dropbox"] = {name: document["gateway"][name] for name in UPLOAD_SERVICE}
+    for service in document.keys() - WITHOUT_TLS:
+        document[service][AUTHORITY_VARIABLE] = {"type": "path", "required": False}
     return json.dumps(document, indent=1) + "\n"
 
 

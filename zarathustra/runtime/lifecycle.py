@@ -29,6 +29,7 @@ from zarathustra.runtime.settings import list_unknown, load_settings, public_fie
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.watchdog import Watchdog
 from zarathustra.system.garbage_collection import collect_as_usual
+from zarathustra.system.private_authority import find_authority_problem, share_authority_with_requests
 from zarathustra.telemetry.log import Logger, configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer, open_tracer
@@ -136,6 +137,8 @@ def run_service(
         configure_logging(service, level=getattr(settings, "log_level", "INFO"))
         if unknown := list_unknown(settings_class, environ):
             get_logger().warning("Variables are no settings of this service, and left out", names=unknown)
+        if problem := find_authority_problem():
+            get_logger().warning("SSL_CERT_FILE is unusable, so its authorities are not trusted", error=problem)
     except Invalid as error:
         sys.stderr.write(f"{service}: {error}\n")
         raise SystemExit(EXIT_BAD_SETTING) from error
@@ -156,7 +159,7 @@ def _run_with_watchdog(
         watchdog.watch(runtime.health, runtime.stop)
         await start(settings, runtime)
 
-    with watchdog.guarding(), asyncio.Runner() as runner:
+    with share_authority_with_requests(), watchdog.guarding(), asyncio.Runner() as runner:
         runner.get_loop().call_later(IMPORT_SECONDS, collect_as_usual)
         try:
             runner.run(run_until_stopped(service, settings, start_watched))

@@ -85,6 +85,10 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
         failed = await asyncio.to_thread(run, *init, ",".join(map(str, [node, *wrong])), "--yes", status=1)
     causes = "RPC URL 2.*rejects the API key.*URL 3.*another chain.*URL 4.*URL 5.*cannot reach.*URL 6"
     assert re.match(causes, failed["error"]["details"]["ETH_RPC_URLS"])
+    wrong_settings = ("--set=WORKERS=two", "--set=SSL_CERT_FILE=network.json")
+    failed = await asyncio.to_thread(run, *init, node, *wrong_settings, "--yes", status=1)
+    assert failed["error"]["details"].keys() == {"settings", "SSL_CERT_FILE"}
+    assert "WORKERS cannot be read" in failed["error"]["details"]["settings"]
     await asyncio.to_thread(run, *init, node, status=2)  # there is no terminal to confirm in
     with monkeypatch.context() as kernel:
         kernel.setattr("zarathustra.sandbox.support.has_landlock", lambda: False)

@@ -12,6 +12,7 @@ tracks backoff.
 import asyncio
 import contextlib
 import json
+import ssl
 import time
 from collections.abc import Callable, Sequence
 from functools import cached_property
@@ -127,6 +128,7 @@ class HttpRpc(Rpc):
         timeout_s: float = DEFAULT_TIMEOUT_S,
         heads_every_s: float = HEADS_EVERY_S,
         on_request: ObserveRequest = ignore_request,
+        tls: ssl.SSLContext | None = None,
     ) -> None:
         if not urls:
             raise Invalid(Reason.BAD_SETTING, "no RPC endpoint is configured")
@@ -137,7 +139,9 @@ class HttpRpc(Rpc):
         self._timeout_s = timeout_s
         self._heads_every_s = heads_every_s
         self._on_request = on_request
-        self._http = HttpClient(Timeouts(total=timeout_s), guard=None, connections=MAX_CONNECTIONS, decompresses=True)
+        self._http = HttpClient(
+            Timeouts(total=timeout_s), guard=None, connections=MAX_CONNECTIONS, tls=tls, decompresses=True
+        )
         self._watch: asyncio.Task[None] | None = None
         self._id_checks: dict[str, asyncio.Task[list[Any]]] = {}  # the latest for each URL
         self._may_prune = {endpoint.url for endpoint in self._endpoints.all}

@@ -16,6 +16,7 @@ from zarathustra.runtime.settings import load_settings, setting
 from zarathustra.sdk.network.client import open_reader
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.key_folder import KeyFolder
+from zarathustra.system.private_authority import share_authority_with_requests
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -82,7 +83,8 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
             )
             return [await _run_check(check, setup) for check in CHECKS if check.name not in skip]
 
-    findings = asyncio.run(run_checks())
+    with share_authority_with_requests():
+        findings = asyncio.run(run_checks())
     if as_json:
         echo_json([_to_document(finding) for finding in findings])
     else:

@@ -52,10 +52,17 @@ from zarathustra.sdk.operators.kubernetes import VALUES_FILE, Kubernetes
 from zarathustra.sdk.operators.node_probe import probe_nodes
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, restake
 from zarathustra.sdk.operators.service_settings import ServiceSettings, build_settings, build_site_settings
+from zarathustra.sdk.operators.settings_check import (
+    find_authority_refusal,
+    find_platform_refusal,
+    list_setting_problems,
+)
 from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
+from zarathustra.system.private_authority import AUTHORITY_VARIABLE
 
 POLL_SECONDS: Final = 3.0
 NODES: Final = "ETH_RPC_URLS"
+NODE_SETTINGS: Final = frozenset({NODES, f"{NODES}_FILE"})
 BROKERS: Final = "KAFKA_BOOTSTRAP_SERVERS"
 
 
@@ -164,6 +171,7 @@ class Setup:
     percent: int | None  # share of the delegated EigenLayer stake to allocate; None without --restake
     rpc_urls: bytes = field(default=b"", repr=False)  # to be saved; empty if those of an earlier run stay
     checks_nodes: bool = True
+    checks_settings: bool = False
 
     @property
     def keys(self) -> KeyFolder:
@@ -179,7 +187,11 @@ class Setup:
         missing, upload = self.settings.find_unreachable() | self._check_kafka(), None
         if "kafka" in missing and isinstance(self.bus, Invalid):
             missing.pop("KAFKA_BOOTSTRAP_SERVERS", None)
-        if self.checks_nodes and self.rpc_urls and NODES not in missing:
+        if self.checks_settings and not missing:  # the services would only repeat what is missing
+            missing |= self._check_settings()
+        if refusal := find_authority_refusal(self.settings):
+            missing[AUTHORITY_VARIABLE] = refusal
+        elif self.checks_nodes and self.rpc_urls and NODES not in missing:
             missing |= self._check_nodes()
         try:
             upload = self.platform.find_upload()
@@ -216,8 +228,14 @@ class Setup:
                 return {"move": f"{risk}. Stop the old one, move its votes (`export-votes`), then delete {file}"}
         return {}
 
+    def _check_settings(self) -> dict[str, str]:
+        problems = "; ".join(list_setting_problems(self.platform, self.settings, start.FOLDER))
+        refusal = problems or find_platform_refusal(self.platform, self.settings, start.FOLDER)
+        return {"settings": refusal} if refusal else {}
+
     def _check_nodes(self) -> dict[str, str]:
-        faults = asyncio.run(probe_nodes(Secret(self.rpc_urls.decode()), self.network.record))
+        urls, authority = Secret(self.rpc_urls.decode()), self.settings.files.get(AUTHORITY_VARIABLE)
+        faults = asyncio.run(probe_nodes(urls, self.network.record, authority=authority))
         for fault in faults:
             if fault.may_be_internal:
                 self.steps.add("warning", f"{fault.text}. Continue only if your containers reach it", unchecked=NODES)
@@ -357,7 +375,8 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         settings = build_site_settings(network, keys.operator_id, platform.site_addresses, options["overrides"])
     else:
         settings = build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"])
-    saves_nodes = not platform.file.exists() or options["overrides"].keys() & {NODES, f"{NODES}_FILE"}
+    saves_nodes = not platform.file.exists() or options["overrides"].keys() & NODE_SETTINGS
+    saves_other_overrides = not platform.file.exists() and bool(options["overrides"].keys() - NODE_SETTINGS)
     return Setup(
         steps=steps,
         network=network,
@@ -371,6 +390,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         percent=options["percent"],
         rpc_urls=settings.files.get(NODES, b"") if saves_nodes else b"",
         checks_nodes=not options["no_check"],
+        checks_settings=saves_other_overrides and sys.platform == "linux",  # the services' code loads only there
     )
 
 

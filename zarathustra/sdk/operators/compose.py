@@ -6,7 +6,7 @@ import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import ClassVar, Final
 
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.service_settings import ServiceSettings
@@ -30,6 +30,8 @@ HEADER: Final = "# Written by `zarathustra operator init`. Add any setting of do
 @dataclass(frozen=True)
 class Compose:
     """The Docker Compose target of `operator init`, for `deploy/compose/compose.yaml`."""
+
+    program: ClassVar = ("docker", "compose")
 
     keys: KeyFolder
     repository: str
@@ -112,9 +114,16 @@ class Compose:
 
     def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
         """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""
-        compose = ["docker", "compose", "-f", str(deploy / "compose" / "compose.yaml"), "--env-file", str(self.file)]
+        compose = self._build_command(deploy, self.file)
         doctor = ["python", "-m", "zarathustra.cli", "operator", "doctor", MOUNT]
         return [*compose, "up", "--detach", "--no-build"], [*compose, "exec", "performer", *doctor]
+
+    def build_dry_run(self, deploy: Path, file: Path) -> list[str]:
+        """Return a command that changes nothing, and fails if Compose refuses the variables in `file`."""
+        return [*self._build_command(deploy, file), "config", "--quiet"]
+
+    def _build_command(self, deploy: Path, file: Path) -> list[str]:
+        return [*self.program, "-f", str(deploy / "compose" / "compose.yaml"), "--env-file", str(file)]
 
 
 def format_variables(variables: Mapping[str, str]) -> str:

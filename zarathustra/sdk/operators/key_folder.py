@@ -1,6 +1,7 @@
 """An operator's key folder. The guide, the Compose file and the Helm chart rely on its file names."""
 
 import secrets
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -69,11 +70,8 @@ class KeyFolder:
 
     @property
     def voting_key(self) -> BlsPublicKey:
-        """The public BLS key. EIP-2335 makes that field optional; without it, decrypting takes about a second."""
-        try:
-            return read_bls_public_key(self.voting_file)
-        except Invalid:  # decrypting also reports any other problem with the file
-            return load_backend(FAST).public_key(self.load_voting_key())
+        """The public BLS key."""
+        return read_voting_key(self.voting_file, lambda: read_password_file(self.password_file))
 
     def validate(self) -> None:
         """Raise Invalid unless the password decrypts every keystore."""
@@ -108,6 +106,15 @@ class KeyFolder:
         return find_address(keystore) or compute_address(
             load_ecdsa_keystore(keystore, read_password_file(self.password_file))
         )
+
+
+def read_voting_key(keystore: Path, read_password: Callable[[], str]) -> BlsPublicKey:
+    """Return a keystore's public BLS key. EIP-2335 makes that field optional; without it, decrypting takes a second."""
+    try:
+        return read_bls_public_key(keystore)
+    except Invalid:  # decrypting also reports any other problem with the file
+        backend = load_backend(FAST)
+        return backend.public_key(load_bls_keystore(keystore, read_password(), backend))
 
 
 def create_keys(path: Path) -> KeyFolder:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -19,6 +19,7 @@ KEYS: Final = "operator-main"  # these names match `values-operator.yaml`
 DEPLOYMENT: Final = "zarathustra-deployment"
 SETTINGS: Final = "operator-settings"
 RELEASE: Final = "operator"
+CHART: Final = Path("k8s", "charts", "zarathustra")  # in the folder `deploy`
 KUBECTL_SECONDS: Final = 120  # a cloud's login plugin may open a browser
 SITE_ADDRESSES: Final = {
     "KAFKA_BOOTSTRAP_SERVERS": "{{ .Release.Name }}-kafka:9092",
@@ -31,6 +32,8 @@ HEADER: Final = "# Written by `zarathustra operator init`. Add any value of the 
 @dataclass(frozen=True)
 class Kubernetes:
     """The Kubernetes target of `operator init`. Methods raise Invalid(BAD_SETTING) when kubectl fails."""
+
+    program: ClassVar = ("helm",)
 
     keys: KeyFolder
     repository: str
@@ -114,9 +117,13 @@ class Kubernetes:
 
     def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
         """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""
-        chart, helm = deploy / "k8s" / "charts" / "zarathustra", ["helm", "-n", self.namespace]
-        install = [*helm, "upgrade", "--install", RELEASE, str(chart), "-f", str(self.file), "--wait"]
+        helm = [*self.program, "-n", self.namespace]
+        install = [*helm, "upgrade", "--install", RELEASE, str(deploy / CHART), "-f", str(self.file), "--wait"]
         return install, [*helm, "test", RELEASE]
+
+    def build_dry_run(self, deploy: Path, file: Path) -> list[str]:
+        """Return a command that changes nothing, and fails if the chart refuses the values in `file`."""
+        return [*self.program, "template", RELEASE, str(deploy / CHART), "-f", str(file)]
 
     def _encode_keys(self) -> dict[str, str]:
         keys = self.keys

@@ -4,9 +4,12 @@ import json
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from tests.kit.signing.key_folder import write_key_folder
 from tests.kit.signing.operators import make_keys
 from tests.kit.signing.values import INPUT_HASH, KEYS, make_vote, open_log
+from zarathustra.cli.operator.votes import export_votes, import_votes
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.operators.vote_file import dump_votes, parse_votes
@@ -24,6 +27,16 @@ def test_imported_votes_prevent_conflicting_votes(tmp_path: Path) -> None:
         with pytest.raises(Invalid) as refused:
             new.record(make_vote(approved=False), INPUT_HASH)
     assert refused.value.reason is Reason.ALREADY_VOTED
+
+
+def test_commands_work_with_the_files_and_settings_of_a_validators_pod(tmp_path: Path) -> None:
+    keys = write_key_folder(tmp_path / "keys")
+    exported = dump_votes(keys.voting_key, VOTES)
+    files = {"BLS_KEY_FILE": keys.voting_file, "BLS_KEY_PASSWORD_FILE": keys.password_file}
+    variables = {name: str(file.rename(keys.path / name)) for name, file in files.items()}
+    runner = CliRunner(env=variables | {"VOTE_LOG_FILE": str(tmp_path / "votes.sqlite")})
+    assert "2 votes" in runner.invoke(import_votes, [str(keys.path), "-"], exported, catch_exceptions=False).output
+    assert runner.invoke(export_votes, [str(keys.path)], catch_exceptions=False).stdout == exported + "\n"
 
 
 def test_votes_of_another_key_are_rejected() -> None:

@@ -1,5 +1,8 @@
 # The services of all profiles: a name that does not resolve has no target.
-global: {scrape_interval: 15s, evaluation_interval: 15s}
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+  external_labels: {runbooks: "${RUNBOOKS_URL}"} # for the alerts' links
 rule_files: [alerts.yaml]
 alerting: # sent to your own container named `alertmanager`
   alertmanagers: [{dns_sd_configs: [{names: [alertmanager], type: A, port: 9093}]}]

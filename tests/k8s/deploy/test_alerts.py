@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Iterable, Mapping
@@ -24,6 +25,44 @@ def test_prometheus_accepts_the_whole_file() -> None:
 
 def test_every_alert_fires_on_bad_metrics_and_stays_silent_on_good_ones(tmp_path: Path) -> None:
     evaluate(tmp_path, {alert: [(one.fires, True), (one.is_silent, False)] for alert, one in HISTORIES.items()})
+
+
+@pytest.mark.parametrize("other", ['namespace="b", site="operator"', 'namespace="a", site="second"'])
+def test_healthy_site_does_not_hide_the_alerts_of_another(tmp_path: Path, other: str) -> None:
+    """Sites in two namespaces have the same pod names, and those in one namespace have different ones."""
+
+    def place(series: Series, labels: str) -> Series:
+        names = (name if "{" in name else f"{name}{{}}" for name in series)
+        placed = [name.replace("{", f"{{{labels}, ").replace(", }", "}") for name in names]
+        if "second" in labels:
+            placed = [re.sub(r'instance="', 'instance="second-', name) for name in placed]
+        return dict(zip(placed, series.values(), strict=True))
+
+    cases = {name: HISTORIES[name] for name in ("VotesNotCounted mostly", "TasksStall", "RpcLate stopped")}
+    both = {
+        name: place(one.fires, 'namespace="a", site="operator"') | place(one.is_silent, other)
+        for name, one in cases.items()
+    }
+    evaluate(tmp_path, {name: [(series, True)] for name, series in both.items()})
+
+
+def test_alert_links_its_runbook(tmp_path: Path) -> None:
+    (rule,) = (rule for rule in ALERTS if rule["alert"] == "VotingKeyInUse")
+    (tmp_path / "link.rules").write_text(json.dumps({"groups": [{"name": "link", "rules": [rule]}]}))
+    annotations = {
+        "summary": "a stopped voting, because another process votes with its key",
+        "runbook": "docs/guides/runbooks.md#votingkeyinuse",
+        "runbook_url": "https://example.org/runbooks#votingkeyinuse",
+    }
+    expected = {"exp_labels": {"instance": "a", "severity": "critical"}, "exp_annotations": annotations}
+    test = {
+        "interval": "1m",
+        "external_labels": {"runbooks": "https://example.org/runbooks"},
+        "input_series": [{"series": 'zarathustra_validator_key_in_use{instance="a"}', "values": "1x5"}],
+        "alert_rule_test": [{"eval_time": "5m", "alertname": rule["alert"], "exp_alerts": [expected]}],
+    }
+    (tmp_path / "link.test").write_text(json.dumps({"rule_files": ["link.rules"], "tests": [test]}))
+    run_promtool("test", "rules", tmp_path / "link.test")
 
 
 def test_alert_fires_on_the_first_event_of_its_kind(tmp_path: Path) -> None:

@@ -113,8 +113,12 @@ def test_every_container_has_the_resources_set_in_the_values(tmp_path: Path) -> 
 
 
 def test_testnet_pods_request_less_than_one_core_in_total(rendered: dict[str, list[Object]]) -> None:
-    """On a two-core local cluster, the control plane requests most of the other core."""
-    requests = [pod["containers"][0]["resources"]["requests"]["cpu"] for _, pod in list_pods(rendered["testnet"])]
+    """On a two-core local cluster, the control plane requests most of the other core.
+
+    The rollback's hook is left out, because it never runs beside the pods of `helm test`.
+    """
+    pods = [pod for name, pod in list_pods(rendered["testnet"]) if "rollback" not in name]
+    requests = [pod["containers"][0]["resources"]["requests"]["cpu"] for pod in pods]
     assert sum(int(cpu.removesuffix("m")) if cpu.endswith("m") else 1000 * int(cpu) for cpu in requests) < 1000
 
 
@@ -263,6 +267,7 @@ def test_released_values_start_no_broker_store_or_gateway(tmp_path: Path) -> Non
     values.write_text(RELEASED_VALUES)
     pods = dict(list_pods(render(values)))
     services = {"evaluator", "performer-main", "validator-main", "aggregator-main", "dropbox", "doctor-main", "test"}
+    services.add("rollback-aggregator-main")
     assert {name.removeprefix("net-") for name in pods} == services
     assert not [one for one in pods["net-dropbox"]["containers"][0]["env"] if one["name"].startswith("KAFKA")]
 

@@ -66,6 +66,13 @@ def test_every_alert_has_a_duration_a_severity_and_a_remedy(alert: dict[str, Any
     assert alert["annotations"]["summary"]
     assert anchor == alert["alert"].lower()
     assert alert["alert"] in headings
+    assert alert["annotations"]["runbook_url"] == "{{ with $externalLabels.runbooks }}{{ . }}#" + anchor + "{{ end }}"
+
+
+def test_no_alert_groups_or_matches_the_series_of_two_sites() -> None:
+    clauses = [(alert["alert"], one) for alert in ALERTS for one in re.findall(r"\b(?:by|on) \((.*?)\)", alert["expr"])]
+    assert clauses
+    assert [one for one in clauses if not re.match(r"namespace, (site|service|instance)\b", one[1])] == []
 
 
 def test_every_alert_has_test_scenarios() -> None:

@@ -2,6 +2,16 @@
 # runs a network's portal and relayer, and `values-testnet.yaml` starts a whole network.
 # `helm template` names all missing or contradictory values at once. Kubernetes checks its own, such as resources.
 
+# ---- as a subchart
+
+enabled: true # for the parent's `condition`
+# Replaces the release's name in all names, labels and `{{ .Release.Name }}`. Each alias needs its own. Never change it
+# later: the services would start with empty disks.
+fullnameOverride: ""
+global:
+  imageRegistry: "" # replaces the registry of every image, also Kafka's and Caddy's
+  imagePullSecrets: []
+
 # ---- images
 
 images:
@@ -10,7 +20,7 @@ images:
   # The evaluator, if anything is set here. The engines `cpu` and `cuda` need torch: {repository: zarathustra-evaluator}.
   evaluator: {repository: "", tag: "", digest: ""}
 imagePullPolicy: IfNotPresent
-imagePullSecrets: [] # names
+imagePullSecrets: [] # names, or {name: …}
 user: 10001 # and group, of all containers; null where the platform chooses it, as OpenShift does
 listen: 0.0.0.0 # the address in the pods; "[::]" where they have IPv6 only
 
@@ -21,6 +31,7 @@ listen: 0.0.0.0 # the address in the pods; "[::]" where they have IPv6 only
 #   LOG_LEVEL: DEBUG
 #   ETH_RPC_URLS: {secret: chain-nodes, key: urls}
 #   DEPLOYMENT_FILE: {configMap: zarathustra-deployment, key: deployment.json}
+#   SSL_CERT_FILE: {configMap: company-ca, key: ca.crt} # a private certificate authority, besides the public ones
 settings: {}
 
 # The `engines` of the network file, which a test network announces. `helm test` checks that the evaluator has them.
@@ -51,6 +62,7 @@ serviceDefaults:
   settings: {}
   # A disk of its own at /var/lib/zarathustra, and the setting that gets a path on it: {setting: DATA_DIR, size: 1Gi}.
   # Its old pod ends before the new one starts. It runs once, unless `perReplica` gives each replica a disk.
+  # Before the first install, you can give it a `storageClassName`, or an `existingClaim` for its only replica.
   disk: {}
   # {by: cpu, target: 80, max: 4} makes a HorizontalPodAutoscaler, percent of the request.
   # {by: lag, target: 20, max: 4} makes one for the backlog per pod: a performer's open tasks, or the unprocessed records
@@ -60,8 +72,22 @@ serviceDefaults:
   autoscaling: {}
   egress: true # false blocks all outgoing connections
   resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}
+  maintenance: false # its pods keep their disks and files, but only wait for `kubectl exec`
   runtimeClassName: ""
+  annotations: {} # of the Deployment or StatefulSet
   podAnnotations: {}
+  service: {annotations: {}}
+  # A service's own value replaces each of the next seven. Evaluators run untrusted code, so they inherit none of them,
+  # and their own must not refer to a secret.
+  extraEnv: []
+  extraEnvFrom: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+  initContainers: [] # with `restartPolicy: Always`, a sidecar that also runs beside the doctor of `helm test`
+  # `create` makes RELEASE-services, or RELEASE-SERVICE for a service's own, unless it has a `name`.
+  # Kafka, the chain, the proxy and tests use this account too, without a token.
+  serviceAccount: {create: false, name: "", annotations: {}, automountServiceAccountToken: false}
   # These five also apply to Kafka, the chain, the proxy, Jobs and tests.
   nodeSelector: {}
   tolerations: []
@@ -123,9 +149,10 @@ services:
 # The operator's own Apache Kafka broker, at RELEASE-kafka:9092, with a Job that creates its topics. It needs the
 # gateway. It has no logins and relies on the network policy, so use a cluster that enforces policies.
 # `resources` overrides its requests (200m, 512Mi) and its limit (1Gi), also in a test network. Its heap has 512 MiB.
+# As a service does, it takes `storageClassName`, `existingClaim`, `podAnnotations`, `initContainers` and `extra…`.
 kafka: {enabled: false, image: "apache/kafka:4.3.1", size: 10Gi, resources: {}}
 
-storageClassName: "" # of all disks; empty: the cluster's default
+storageClassName: "" # of all disks without their own; empty: the cluster's default
 terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 
 # ---- the cluster
@@ -164,7 +191,7 @@ podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 
 monitoring: # for the Prometheus operator, and a Grafana that looks for ConfigMaps
   serviceMonitor: {enabled: false, interval: 30s, labels: {}}
-  prometheusRule: {enabled: false, labels: {}}
+  prometheusRule: {enabled: false, labels: {}, runbooksUrl: ""} # where your team reads docs/guides/runbooks.md
   dashboards: {enabled: false, labels: {grafana_dashboard: "1"}}
 
 # ---- a whole network, for tests: its chain, Kafka, contracts and keys are worth nothing
@@ -178,6 +205,8 @@ testnet:
     blockSeconds: 4
     maxOutageDays: 30 # MAX_OUTAGE_DAYS: raise it to start a chain that was off for longer
     blocksSize: 20Gi # the chain's disk; you can raise it later if its storage class can expand volumes
+    storageClassName: ""
+    existingClaim: "" # for that disk
     image: "ghcr.io/foundry-rs/foundry:v1.7.1" # anvil and its disk, for networks that 0.5.0 or earlier installed
     size: 1Gi
   kafka: {image: "apache/kafka:4.3.1", size: 4Gi}

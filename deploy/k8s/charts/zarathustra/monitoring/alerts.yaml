@@ -1,5 +1,8 @@
 # Alerts for Prometheus: the chart turns them into a PrometheusRule, and compose mounts this file.
 # critical: wake someone. warning: look today. docs/guides/runbooks.md has a section for each.
+# `runbook_url` links to it, if the chart has `runbooksUrl`, or Prometheus has that page's URL as the label `runbooks`.
+#
+# Every `by` and `on` keeps `namespace`, and one of `site`, `service` and `instance`, so that no site hides another.
 #
 # `increase` extrapolates, and misses a labelled counter's first events, because its series appears only then. So these
 # events are counted as on the dashboards: `sum_over_time` adds up each minute's growth, and a new or restarted counter
@@ -11,12 +14,14 @@ groups:
       - alert: VotesNotCounted
         expr: >-
           zarathustra_validator_missed_tasks >= 3
-          or on (instance) (eigen_performance_score < 50 unless on (instance) zarathustra_validator_missed_tasks < 2)
+          or on (namespace, instance) (eigen_performance_score < 50
+          unless on (namespace, instance) zarathustra_validator_missed_tasks < 2)
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "tasks settle without the votes of {{ $labels.instance }}, so it earns nothing"
           runbook: docs/guides/runbooks.md#votesnotcounted
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#votesnotcounted{{ end }}"
       - alert: Slashed
         # The status stays 1, so this fires for a day after it appears, or after the stake falls again. Pods are grouped
         # by their service, so that a new pod does not report an old slash.
@@ -30,6 +35,7 @@ groups:
         annotations:
           summary: "the operator of {{ or $labels.service `this site` }} was slashed"
           runbook: docs/guides/runbooks.md#slashed
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#slashed{{ end }}"
       - alert: NotInOperatorSet
         expr: zarathustra_validator_in_operator_set == 0
         for: 30m
@@ -37,20 +43,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gets no new tasks; its operator is {{ $labels.status }}"
           runbook: docs/guides/runbooks.md#notinoperatorset
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#notinoperatorset{{ end }}"
       - alert: OutOfGas
-        expr: min by (namespace, role, account) ({__name__=~"zarathustra_.+_affordable_tasks"}) < 3
+        expr: min by (namespace, site, role, account) ({__name__=~"zarathustra_.+_affordable_tasks"}) < 3
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "the {{ $labels.role }} account {{ $labels.account }} has gas for {{ $value }} tasks"
           runbook: docs/guides/runbooks.md#outofgas
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#outofgas{{ end }}"
       - alert: GasLow
-        expr: min by (namespace, role, account) ({__name__=~"zarathustra_.+_affordable_tasks"}) >= 3 < 10
+        expr: min by (namespace, site, role, account) ({__name__=~"zarathustra_.+_affordable_tasks"}) >= 3 < 10
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "the {{ $labels.role }} account {{ $labels.account }} has gas for {{ $value }} tasks"
           runbook: docs/guides/runbooks.md#gaslow
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gaslow{{ end }}"
       - alert: GasExceedsFee
         expr: increase(zarathustra_performer_fee_warnings_total[1h]) > 0
         for: 1m
@@ -58,6 +67,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves a task whose gas costs more than its fee"
           runbook: docs/guides/runbooks.md#gasexceedsfee
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gasexceedsfee{{ end }}"
       - alert: DutyFails
         expr: >-
           label_replace(sum by (namespace, instance, reason) (sum_over_time(sum without () (
@@ -92,6 +102,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} failed to {{ $labels.duty }}: {{ $labels.reason }}"
           runbook: docs/guides/runbooks.md#dutyfails
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#dutyfails{{ end }}"
       - alert: TasksStall
         expr: >-
           sum by (namespace, instance, reason) (sum_over_time(sum without () (
@@ -99,9 +110,9 @@ groups:
           - last_over_time(zarathustra_aggregator_stalls_total[1h] offset 1m) >= 0
           or last_over_time(zarathustra_aggregator_stalls_total[1m])
           )[1h:1m])) > 2
-          or (max by (namespace) (min_over_time(zarathustra_performer_followed_tasks[1h])
+          or (max by (namespace, site) (min_over_time(zarathustra_performer_followed_tasks[1h])
           and zarathustra_performer_followed_tasks offset 1h) > 0
-          unless sum by (namespace) (sum_over_time(sum without () (
+          unless sum by (namespace, site) (sum_over_time(sum without () (
           last_over_time(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1m])
           - last_over_time(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1h] offset 1m) >= 0
           or last_over_time(zarathustra_aggregator_posts_total{ending=~"posted|not_needed"}[1m])
@@ -111,6 +122,7 @@ groups:
         annotations:
           summary: "tasks get no verdict: {{ or $labels.reason `none has settled for an hour` }}"
           runbook: docs/guides/runbooks.md#tasksstall
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#tasksstall{{ end }}"
       - alert: Backlog
         expr: >-
           label_replace(sum by (namespace, instance) ({__name__=~"zarathustra_[a-z]+_lag_records"}) > 100,
@@ -124,6 +136,7 @@ groups:
         annotations:
           summary: "{{ $value }} items wait in the {{ $labels.queue }} queue of {{ $labels.instance }}"
           runbook: docs/guides/runbooks.md#backlog
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#backlog{{ end }}"
       - alert: VotingKeyInUse
         expr: zarathustra_validator_key_in_use > 0
         for: 1m
@@ -131,6 +144,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} stopped voting, because another process votes with its key"
           runbook: docs/guides/runbooks.md#votingkeyinuse
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#votingkeyinuse{{ end }}"
       - alert: OperatorsConflict
         expr: >-
           (sum_over_time(sum without () (
@@ -143,80 +157,88 @@ groups:
         annotations:
           summary: "an operator voted twice; if it is yours, stop its second validator"
           runbook: docs/guides/runbooks.md#operatorsconflict
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#operatorsconflict{{ end }}"
 
   - name: zarathustra-dependencies
     rules:
       - alert: KafkaDown
         expr: >-
-          count by (namespace) ({__name__=~"zarathustra_.+_waiting_for", reason="bus_unreachable"})
-          or count by (namespace) (increase({__name__=~"zarathustra_.+_bus_errors_total"}[5m]) > 5)
+          count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for", reason="bus_unreachable"})
+          or count by (namespace, site) (increase({__name__=~"zarathustra_.+_bus_errors_total"}[5m]) > 5)
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "services cannot reach Kafka"
           runbook: docs/guides/runbooks.md#kafkadown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#kafkadown{{ end }}"
       - alert: EvaluatorDown
-        expr: count by (namespace) ({__name__=~"zarathustra_.+_waiting_for", dependency="evaluator"})
+        expr: count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for", dependency="evaluator"})
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "services cannot use the evaluator"
           runbook: docs/guides/runbooks.md#evaluatordown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#evaluatordown{{ end }}"
       - alert: StoreDown
-        expr: count by (namespace) ({__name__=~"zarathustra_.+_waiting_for", dependency="store"})
+        expr: count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for", dependency="store"})
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "services cannot reach the store"
           runbook: docs/guides/runbooks.md#storedown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#storedown{{ end }}"
       - alert: RpcDown
         # The indexer's `catch-up` also fails on a node that is only late.
         expr: >-
-          count by (namespace) ({__name__=~"zarathustra_.+_waiting_for",
+          count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for",
           dependency!="catch-up", reason=~"rpc_.+|rate_limited"})
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "no RPC node responds"
           runbook: docs/guides/runbooks.md#rpcdown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#rpcdown{{ end }}"
       - alert: RpcLate
         expr: >-
-          (max by (namespace) ({__name__=~"zarathustra_.+_head_age_seconds"}) > 60
-          or count by (namespace) ({__name__=~"zarathustra_.+_waiting_for", reason="stale_head"}))
-          unless count by (namespace) ({__name__=~"zarathustra_.+_waiting_for",
+          (max by (namespace, site) ({__name__=~"zarathustra_.+_head_age_seconds"}) > 60
+          or count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for", reason="stale_head"}))
+          unless count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for",
           dependency!="catch-up", reason=~"rpc_.+|rate_limited"})
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "the RPC node is behind the chain, or the chain has stopped"
           runbook: docs/guides/runbooks.md#rpclate
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#rpclate{{ end }}"
       - alert: RpcDegraded
         expr: >-
-          (label_replace(sum by (namespace, host) (rate({__name__=~"zarathustra_.+_rpc_failures_total"}[5m]))
-          / sum by (namespace, host) (rate({__name__=~"zarathustra_.+_rpc_request_seconds_count"}[5m])) > 0.2,
+          (label_replace(sum by (namespace, site, host) (rate({__name__=~"zarathustra_.+_rpc_failures_total"}[5m]))
+          / sum by (namespace, site, host) (rate({__name__=~"zarathustra_.+_rpc_request_seconds_count"}[5m])) > 0.2,
           "problem", "failing", "", "")
-          or label_replace(histogram_quantile(0.95, sum by (namespace, host, le)
+          or label_replace(histogram_quantile(0.95, sum by (namespace, site, host, le)
           (rate({__name__=~"zarathustra_.+_rpc_request_seconds_bucket"}[5m]))) > 2,
           "problem", "slow", "", ""))
-          unless on (namespace) {__name__=~"zarathustra_.+_waiting_for",
+          unless on (namespace, site) {__name__=~"zarathustra_.+_waiting_for",
           dependency!="catch-up", reason=~"rpc_.+|rate_limited"}
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "the RPC node {{ $labels.host }} is {{ $labels.problem }}"
           runbook: docs/guides/runbooks.md#rpcdegraded
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#rpcdegraded{{ end }}"
       - alert: DiskFull
         expr: >-
           label_replace(zarathustra_store_used_bytes > 0.95 * zarathustra_store_quota_bytes,
           "limit", "quota", "", "")
-          or on (instance) label_replace(zarathustra_store_free_bytes < 2 * 1024 ^ 3
-          or on (instance) zarathustra_store_waiting_for{reason="store_full"},
+          or on (namespace, instance) label_replace(zarathustra_store_free_bytes < 2 * 1024 ^ 3
+          or on (namespace, instance) zarathustra_store_waiting_for{reason="store_full"},
           "limit", "disk", "", "")
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "the {{ $labels.limit }} of {{ $labels.instance }} is full, or nearly so"
           runbook: docs/guides/runbooks.md#diskfull
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#diskfull{{ end }}"
       - alert: StorageLow
         expr: >-
           label_replace(increase(zarathustra_performer_unpinned_tasks_total[1h]) > 0,
@@ -230,6 +252,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is short of space for {{ $labels.files }}"
           runbook: docs/guides/runbooks.md#storagelow
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#storagelow{{ end }}"
       - alert: ProjectUnknown
         expr: zarathustra_gateway_unknown_projects > 0
         for: 30m
@@ -237,6 +260,7 @@ groups:
         annotations:
           summary: "the RPC node of {{ $labels.instance }} lacks the logs of an unfinished project"
           runbook: docs/guides/runbooks.md#projectunknown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#projectunknown{{ end }}"
 
   - name: zarathustra-peers
     rules:
@@ -251,6 +275,7 @@ groups:
         annotations:
           summary: "no peer reaches {{ $labels.instance }}, so nobody gets its votes"
           runbook: docs/guides/runbooks.md#gatewayunreachable
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gatewayunreachable{{ end }}"
       - alert: GatewayUnpublished
         expr: zarathustra_gateway_published == 0 unless zarathustra_gateway_mirror == 1
         for: 1h
@@ -258,6 +283,7 @@ groups:
         annotations:
           summary: "no operator of {{ $labels.instance }} has published its URL"
           runbook: docs/guides/runbooks.md#gatewayunpublished
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gatewayunpublished{{ end }}"
       - alert: QuorumUnreachable
         expr: zarathustra_gateway_connected_stake_ratio <= 0.66
         for: 10m
@@ -265,6 +291,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reaches only {{ $value | humanizePercentage }} of the stake"
           runbook: docs/guides/runbooks.md#quorumunreachable
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#quorumunreachable{{ end }}"
       - alert: PeerDown
         expr: zarathustra_gateway_peer_up == 0
         for: 1h
@@ -272,6 +299,7 @@ groups:
         annotations:
           summary: "the gateway {{ $labels.url }} has not responded for an hour"
           runbook: docs/guides/runbooks.md#peerdown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#peerdown{{ end }}"
       - alert: OperatorFaults
         # A validator that restarts with its evaluator can repeat a few votes without their proofs.
         expr: >-
@@ -305,6 +333,7 @@ groups:
         annotations:
           summary: "the operator {{ $labels.operator }} misbehaves: {{ $labels.fault }}"
           runbook: docs/guides/runbooks.md#operatorfaults
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#operatorfaults{{ end }}"
       - alert: SlashPending
         expr: zarathustra_performer_keeper_pending_slashes > 0
         for: 30m
@@ -312,6 +341,7 @@ groups:
         annotations:
           summary: "a slash of restaked stake has been waiting for {{ $labels.call }} for half an hour"
           runbook: docs/guides/runbooks.md#slashpending
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#slashpending{{ end }}"
 
   - name: zarathustra-services
     rules:
@@ -328,6 +358,7 @@ groups:
         annotations:
           summary: "{{ or $labels.instance $labels.service }} is down"
           runbook: docs/guides/runbooks.md#servicedown
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#servicedown{{ end }}"
       - alert: ServiceRestarts
         expr: >-
           changes(process_start_time_seconds{job="zarathustra"}[30m]) > 3
@@ -337,18 +368,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} or its workers started {{ $value }} times in half an hour"
           runbook: docs/guides/runbooks.md#servicerestarts
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#servicerestarts{{ end }}"
       - alert: ServiceWaits
         # Every cause that has no alert of its own. Services of 0.5.0 export only `ready`.
         expr: >-
           {__name__=~"zarathustra_.+_waiting_for", dependency!~"evaluator|store",
           reason!~"bus_unreachable|rpc_.+|rate_limited|stale_head|store_full|key_in_use"}
           or (max_over_time({__name__=~"zarathustra_.+_ready"}[5m]) == 0
-          unless on (instance) last_over_time({__name__=~"zarathustra_.+_waiting_for"}[5m]))
+          unless on (namespace, instance) last_over_time({__name__=~"zarathustra_.+_waiting_for"}[5m]))
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.dependency }} {{ $labels.reason }}"
           runbook: docs/guides/runbooks.md#servicewaits
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#servicewaits{{ end }}"
       - alert: RecordsGivenUp
         expr: >-
           (({__name__=~"zarathustra_.+_dead_letters_total", reason="too_many_failures"}
@@ -359,6 +392,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gave up records of {{ $labels.topic }} after all retries"
           runbook: docs/guides/runbooks.md#recordsgivenup
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#recordsgivenup{{ end }}"
       - alert: DenylistInvalid
         expr: '{__name__=~"zarathustra_.+_denylist_errors"} > 0'
         for: 5m
@@ -366,16 +400,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot apply its whole denylist"
           runbook: docs/guides/runbooks.md#denylistinvalid
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#denylistinvalid{{ end }}"
 
   - name: zarathustra-website
     rules:
       - alert: NetworkCannotPay
-        expr: max by (namespace, check) (zarathustra_portal_failing_checks) > 0
+        expr: max by (namespace, site, check) (zarathustra_portal_failing_checks) > 0
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "the network cannot pay a winner: the check {{ $labels.check }} fails"
           runbook: docs/guides/runbooks.md#networkcannotpay
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#networkcannotpay{{ end }}"
       - alert: IndexerStands
         expr: max by (namespace, service) (changes(zarathustra_indexer_tip_block[10m])) == 0 # one replica indexes
         for: 5m
@@ -383,6 +419,7 @@ groups:
         annotations:
           summary: "the indexer has stopped processing blocks"
           runbook: docs/guides/runbooks.md#indexerstands
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#indexerstands{{ end }}"
       - alert: PortalDiffers
         expr: zarathustra_portal_differences > 0
         for: 5m
@@ -390,6 +427,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} shows {{ $value }} values that differ from the contracts"
           runbook: docs/guides/runbooks.md#portaldiffers
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#portaldiffers{{ end }}"
       - alert: RelayerBudgetUsed
         expr: zarathustra_relayer_gas_spent_ether >= 0.45 * zarathustra_relayer_gas_budget_ether
         for: 5m
@@ -397,6 +435,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} spent {{ $value }} ETH in a day, and is about to refuse free entries"
           runbook: docs/guides/runbooks.md#relayerbudgetused
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#relayerbudgetused{{ end }}"
       - alert: RelayerBalanceLow
         expr: zarathustra_relayer_balance_ether < zarathustra_relayer_gas_budget_ether
         for: 15m
@@ -404,6 +443,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} ETH, less than one day of gas"
           runbook: docs/guides/runbooks.md#relayerbalancelow
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#relayerbalancelow{{ end }}"
       - alert: RelayerRevealLate
         expr: zarathustra_relayer_overdue_reveals > 0
         for: 5m
@@ -411,6 +451,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not revealed a claimed model whose turn has come"
           runbook: docs/guides/runbooks.md#relayerreveallate
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#relayerreveallate{{ end }}"
       - alert: RelayerLostBond
         expr: increase(zarathustra_relayer_bonds_lost_total[1h]) > 0
         for: 1m
@@ -418,6 +459,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lost a bond"
           runbook: docs/guides/runbooks.md#relayerlostbond
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#relayerlostbond{{ end }}"
   - name: zarathustra-private-chain
     rules:
       - alert: ChainStopped
@@ -429,6 +471,7 @@ groups:
         annotations:
           summary: "the chain adds no blocks because of {{ $labels.cause }}"
           runbook: docs/guides/runbooks.md#chainstopped
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#chainstopped{{ end }}"
       - alert: ChainTimeJumped
         expr: zarathustra_chain_time_gap_seconds > 600 or zarathustra_chain_time_lead_seconds > 600
         for: 1m
@@ -436,3 +479,4 @@ groups:
         annotations:
           summary: "an outage or a wrong clock has moved the chain's time by {{ $value | humanizeDuration }}"
           runbook: docs/guides/runbooks.md#chaintimejumped
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#chaintimejumped{{ end }}"

@@ -1,7 +1,7 @@
 {{- /* Fails with one message that lists every missing or contradictory value, one per line. */ -}}
 {{- define "zarathustra.check" -}}
 {{- $wrong := printf "%s\n%s\n%s" (include "zarathustra.wrongNames" .) (include "zarathustra.wrongWorkloads" .) (include "zarathustra.wrongSite" .) -}}
-{{- $wrong = printf "%s\n%s" $wrong (include "zarathustra.wrongTestnet" .) -}}
+{{- $wrong = printf "%s\n%s\n%s" $wrong (include "zarathustra.wrongExtras" .) (include "zarathustra.wrongTestnet" .) -}}
 {{- $wrong = regexReplaceAll "\\s*\n\\s*" $wrong "\n" | trim -}}
 {{- if $wrong -}}
 {{- fail (printf "these values are wrong:\n%s\n" $wrong) -}}
@@ -27,7 +27,7 @@
 {{- end }}
 {{- range $setting, $_ := .Values.settings }}
   {{- if not (hasKey $all $setting) }}
-    - settings: no service has a setting {{ $setting }}
+    - settings: no service has a setting {{ $setting }}; other variables go into serviceDefaults.extraEnv
   {{- end }}
 {{- end }}
 {{- range $operator, $own := .Values.operators }}
@@ -47,6 +47,10 @@
 {{- define "zarathustra.wrongWorkloads" -}}
 {{- $known := .Files.Get "settings.json" | fromJson }}
 {{- $workloads := (include "zarathustra.workloads" . | fromJson).list }}
+{{- if and (hasKey .Values "enabled") (not .Values.enabled) }}
+  - enabled is false, which only a parent chart can obey: add `condition: {{ .Chart.Name }}.enabled` to its dependency
+{{- end }}
+{{- $claims := list (include "zarathustra.broker" . | fromJson).existingClaim }}
 {{- if not $workloads }}
   - no service would run: name an operator in operators, or enable a service that needs none
 {{- end }}
@@ -62,6 +66,15 @@
   {{- if and .spec.disk (not .spec.disk.perReplica) $runsMore }}
     - {{ .name }} has one disk and runs once: replicas must be 1, without autoscaling
   {{- end }}
+  {{- if and .spec.disk (not (or .spec.disk.size .spec.disk.existingClaim)) }}
+    - {{ .name }} has a disk without a size or an existingClaim; storageClassName sets the class of all disks
+  {{- end }}
+  {{- with .spec.disk.existingClaim }}
+    {{- if or $runsMore (has . $claims) }}
+      - {{ $workload.name }} would share the claim {{ . }}: an existingClaim needs one replica, operator and service
+    {{- end }}
+    {{- $claims = append $claims . }}
+  {{- end }}
   {{- if and .settings.KAFKA_INSTANCE_ID $runsMore }}
     - {{ .name }} has replicas, which would take the partitions from each other: remove KAFKA_INSTANCE_ID
   {{- end }}
@@ -72,8 +85,8 @@
     - {{ .name }}: with the release's name it has more than 52 letters
   {{- end }}
 {{- end }}
-{{- range $service, $own := .Values.services }}
-  {{- $spec := mustMergeOverwrite (deepCopy $.Values.serviceDefaults) (deepCopy ($own | default dict)) }}
+{{- range $service, $_ := .Values.services }}
+  {{- $spec := include "zarathustra.spec" (dict "root" $ "entry" $service) | fromJson }}
   {{- if and $spec.enabled $spec.perOperator (not $.Values.operators) }}
     - {{ $service }} runs for operators, and there is none: name one in operators
   {{- end }}

@@ -1,3 +1,12 @@
+{{- /*
+Makes `fullnameOverride` the release's name, in names, labels and the templates in values, so that one release can have
+this chart twice. Every template calls it first. It replaces `.Release`, whose content a parent chart shares.
+*/ -}}
+{{- define "zarathustra.applyFullname" -}}
+{{- $name := .Values.fullnameOverride | default .Release.Name -}}
+{{- $_ := set . "Release" (merge (dict "Name" $name) .Release (dict "HelmName" .Release.Name)) -}}
+{{- end }}
+
 {{- /* The name of one part of the release; dict "root" $ "name" "validator-main". */ -}}
 {{- define "zarathustra.name" -}}
 {{ printf "%s-%s" .root.Release.Name .name }}
@@ -31,11 +40,22 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 {{- end -}}
 {{- $repository := $image.repository | default "zarathustra-evaluator" -}}
 {{- $own := (get .root.Values.operators (.operator | default "") | default dict).tag -}}
+{{- $repository = include "zarathustra.inRegistry" (list .root $repository) -}}
 {{- if and $image.digest (not $own) -}}
 {{ $repository }}@{{ $image.digest }}
 {{- else -}}
 {{ $repository }}:{{ coalesce $own $image.tag .root.Chart.AppVersion }}
 {{- end -}}
+{{- end }}
+
+{{- /* An image in `global.imageRegistry`, which replaces the registry that it names; list $ "ghcr.io/a/b:1". */ -}}
+{{- define "zarathustra.inRegistry" -}}
+{{- $registry := ((first .).Values.global | default dict).imageRegistry | default "" | trimSuffix "/" -}}
+{{- $image := last . -}}
+{{- if and $registry (not (hasPrefix (print $registry "/") $image)) -}}
+  {{- $image = printf "%s/%s" $registry (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $image "") -}}
+{{- end -}}
+{{- $image -}}
 {{- end }}
 
 {{- /* The pod and container security contexts that the restricted Pod Security Standard requires. */ -}}
@@ -48,6 +68,7 @@ securityContext:
   runAsGroup: {{ int64 . }}
   fsGroup: {{ int64 . }}
   {{- end }}
+  fsGroupChangePolicy: OnRootMismatch # otherwise each start visits every file, and makes private ones group-readable
   seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
@@ -79,11 +100,14 @@ affinity: {{- toYaml . | nindent 2 }}
 {{- with .spec.priorityClassName }}
 priorityClassName: {{ . | quote }}
 {{- end }}
-{{- with .root.Values.imagePullSecrets }}
-imagePullSecrets:
-{{- range . }}
-  - name: {{ . }}
+{{- $pullSecrets := list }}
+{{- range list .root.Values (.root.Values.global | default dict) }}
+  {{- range .imagePullSecrets }}
+    {{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}
+  {{- end }}
 {{- end }}
+{{- with uniq $pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
@@ -98,8 +122,8 @@ whose request exceeds its limit.
 {{- end }}
 
 {{- /*
-A disk of a StatefulSet; dict "root" $ "size" "1Gi". The API server would add `apiVersion` and `kind` itself, and Argo CD
-with server-side apply would then find the StatefulSet out of sync forever.
+A disk of a StatefulSet; dict "root" $ "disk" {size, storageClassName}. The API server would add `apiVersion` and
+`kind` itself, and Argo CD with server-side apply would then find the StatefulSet out of sync forever.
 */ -}}
 {{- define "zarathustra.disk" -}}
 - apiVersion: v1
@@ -107,10 +131,17 @@ with server-side apply would then find the StatefulSet out of sync forever.
   metadata: {name: disk}
   spec:
     accessModes: [ReadWriteOnce]
-    {{- with .root.Values.storageClassName }}
+    {{- with .disk.storageClassName | default .root.Values.storageClassName }}
     storageClassName: {{ . }}
     {{- end }}
-    resources: {requests: {storage: {{ .size }}}}
+    resources: {requests: {storage: {{ .disk.size }}}}
+{{- end }}
+
+{{- /* The volume that replaces such a disk if it has an `existingClaim`. Takes the disk. */ -}}
+{{- define "zarathustra.existingDisk" -}}
+{{- with .existingClaim -}}
+- {name: disk, persistentVolumeClaim: {claimName: {{ . | quote }}}}
+{{- end -}}
 {{- end }}
 
 {{- /*
@@ -123,8 +154,12 @@ what it has; docs/older-releases.md says how to recreate it.
 {{- $existing | dig "spec" "podManagementPolicy" "Parallel" -}}
 {{- end }}
 
-{{- /* JSON {image, size, resources} of the release's Kafka broker, or {} if it has none. Reused values may lack `kafka`. */ -}}
+{{- /* JSON of the values of the release's Kafka broker, or {} if it has none. Reused values may lack `kafka`. */ -}}
 {{- define "zarathustra.broker" -}}
 {{- $own := .Values.kafka | default dict -}}
-{{- .Values.testnet.enabled | ternary .Values.testnet.kafka ($own.enabled | default false | ternary $own dict) | toJson -}}
+{{- if .Values.testnet.enabled -}}
+  {{- mustMergeOverwrite (deepCopy $own) (deepCopy .Values.testnet.kafka) | toJson -}}
+{{- else -}}
+  {{- $own.enabled | default false | ternary $own dict | toJson -}}
+{{- end -}}
 {{- end }}

@@ -15,9 +15,9 @@ From values to workloads:
 {{- $host := .Values.listen | default "0.0.0.0" -}}
 {{- $running := include "zarathustra.operators" . | fromJson -}}
 {{- $list := list -}}
-{{- range $entry, $own := .Values.services -}}
+{{- range $entry, $_ := .Values.services -}}
   {{- $service := include "zarathustra.program" $entry -}}
-  {{- $spec := mustMergeOverwrite (deepCopy $root.Values.serviceDefaults) (deepCopy ($own | default dict)) -}}
+  {{- $spec := include "zarathustra.spec" (dict "root" $root "entry" $entry) | fromJson -}}
   {{- if eq $entry "relayer-evaluator" -}}
     {{- $_ := set $spec "enabled" ($root.Values.services.relayer | default dict).enabled -}}
   {{- end -}}

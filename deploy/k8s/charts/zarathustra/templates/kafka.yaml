@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- /* One Apache Kafka broker: an operator's own, or a test network's. `network.yaml` says who may connect. */ -}}
 {{- $broker := include "zarathustra.broker" . | fromJson }}
 {{- if $broker }}
@@ -16,42 +17,14 @@ spec:
   template:
     metadata:
       labels: {{- include "zarathustra.podLabels" $part | nindent 8 }}
-    spec:
-      automountServiceAccountToken: false
-      {{- include "zarathustra.podCommon" . | nindent 6 }}
-      containers:
-        - name: kafka
-          image: {{ $broker.image }}
-          command: [sh, -ec]
-          args:
-            - |
-              cd /opt/kafka/bin
-              ./kafka-storage.sh format --ignore-formatted --standalone \
-                --cluster-id=emFyYXRodXN0cmEtdGVzdA -c /run/kafka/server.properties
-              exec ./kafka-server-start.sh /run/kafka/server.properties \
-                --override listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://127.0.0.1:9093,HOST://127.0.0.1:9094
-          env:
-            - {name: LOG_DIR, value: /tmp}
-            - {name: KAFKA_HEAP_OPTS, value: "-Xms128m -Xmx512m"}
-          ports: [{name: kafka, containerPort: 9092}]
-          readinessProbe: {tcpSocket: {port: kafka}, periodSeconds: 2}
-          {{- include "zarathustra.containerSecurity" . | nindent 10 }}
-          {{- $resources := dict "requests" (dict "cpu" "200m" "memory" "512Mi") "limits" (dict "memory" "1Gi") }}
-          {{- $resources = mustMergeOverwrite (deepCopy .Values.serviceDefaults.resources) $resources }}
-          {{- range list (.Values.kafka | default dict) $broker }}
-            {{- $resources = mustMergeOverwrite $resources (deepCopy (.resources | default dict)) }}
-          {{- end }}
-          {{- include "zarathustra.requestTemporaryStorage" (dict "resources" $resources "size" "1Gi") }}
-          resources: {{- toYaml $resources | nindent 12 }}
-          volumeMounts:
-            - {name: tmp, mountPath: /tmp}
-            - {name: configuration, mountPath: /run/kafka}
-            - {name: disk, mountPath: /var/lib/kafka}
-      volumes:
-        - {name: tmp, emptyDir: {}}
-        - {name: configuration, configMap: {name: {{ include "zarathustra.name" $part }}}}
+      {{- with $broker.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec: {{- include "zarathustra.addExtras" (dict "spec" $broker "pod" (include "zarathustra.kafkaPod" .)) | nindent 6 }}
+  {{- if not $broker.existingClaim }}
   volumeClaimTemplates:
-    {{- include "zarathustra.disk" (dict "root" . "size" $broker.size) | nindent 4 }}
+    {{- include "zarathustra.disk" (dict "root" . "disk" $broker) | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -89,4 +62,41 @@ metadata:
 spec:
   selector: {{- include "zarathustra.selector" $part | nindent 4 }}
   ports: [{name: kafka, port: 9092, targetPort: kafka}, {name: host, port: 9094}]
+{{- end }}
+
+{{- define "zarathustra.kafkaPod" -}}
+{{- $broker := include "zarathustra.broker" . | fromJson -}}
+{{- $part := dict "root" . "name" "kafka" -}}
+{{ include "zarathustra.commonIdentity" . }}
+{{ include "zarathustra.podCommon" . }}
+containers:
+  - name: kafka
+    image: {{ include "zarathustra.inRegistry" (list . $broker.image) }}
+    command: [sh, -ec]
+    args:
+      - |
+        cd /opt/kafka/bin
+        ./kafka-storage.sh format --ignore-formatted --standalone \
+          --cluster-id=emFyYXRodXN0cmEtdGVzdA -c /run/kafka/server.properties
+        exec ./kafka-server-start.sh /run/kafka/server.properties \
+          --override listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://127.0.0.1:9093,HOST://127.0.0.1:9094
+    env:
+      - {name: LOG_DIR, value: /tmp}
+      - {name: KAFKA_HEAP_OPTS, value: "-Xms128m -Xmx512m"}
+    ports: [{name: kafka, containerPort: 9092}]
+    readinessProbe: {tcpSocket: {port: kafka}, periodSeconds: 2}
+    {{- include "zarathustra.containerSecurity" . | nindent 4 }}
+    {{- $resources := dict "requests" (dict "cpu" "200m" "memory" "512Mi") "limits" (dict "memory" "1Gi") }}
+    {{- $resources = mustMergeOverwrite (deepCopy .Values.serviceDefaults.resources) $resources }}
+    {{- $resources = mustMergeOverwrite $resources ($broker.resources | default dict) }}
+    {{- include "zarathustra.requestTemporaryStorage" (dict "resources" $resources "size" "1Gi") }}
+    resources: {{- toYaml $resources | nindent 6 }}
+    volumeMounts:
+      - {name: tmp, mountPath: /tmp}
+      - {name: configuration, mountPath: /run/kafka}
+      - {name: disk, mountPath: /var/lib/kafka}
+volumes:
+  - {name: tmp, emptyDir: {}}
+  - {name: configuration, configMap: {name: {{ include "zarathustra.name" $part }}}}
+  {{- include "zarathustra.existingDisk" $broker | nindent 2 }}
 {{- end }}

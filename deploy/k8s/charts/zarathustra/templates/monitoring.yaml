@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- $part := dict "root" . "name" "monitoring" }}
 {{- $name := include "zarathustra.name" $part }}
 {{- with .Values.monitoring.serviceMonitor }}
@@ -19,6 +20,7 @@ spec:
       interval: {{ $interval }}
       relabelings: # alerts and dashboards show `instance`, which would be an IP address
         - {action: replace, sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+        - {action: replace, replacement: {{ $.Release.Name | quote }}, targetLabel: site} # releases can share a namespace
     {{- end }}
 {{- end }}
 {{- end }}
@@ -31,7 +33,11 @@ metadata:
   name: {{ $name }}
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
     {{- with .labels }}{{- toYaml . | nindent 4 }}{{- end }}
-spec: {{- $.Files.Get "monitoring/alerts.yaml" | nindent 2 }}
+{{- $alerts := $.Files.Get "monitoring/alerts.yaml" }}
+{{- with .runbooksUrl }}
+  {{- $alerts = replace "$externalLabels.runbooks" (printf "`%s`" .) $alerts }}
+{{- end }}
+spec: {{- $alerts | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- with .Values.monitoring.dashboards }}

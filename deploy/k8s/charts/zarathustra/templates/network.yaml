@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- if .Values.networkPolicy.enabled }}
 {{- $root := . }}
 {{- /* Network policies: deny all traffic to and from the release's pods, except for the rules below. */ -}}

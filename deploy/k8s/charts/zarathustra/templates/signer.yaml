@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- /* Of the release's pods, only its operator's validators may connect to a signer. */ -}}
 {{- $root := . }}
 {{- if .Values.networkPolicy.enabled }}

@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- /* `helm test`: every service of the release says that it is ready. See also `doctor.yaml`. */ -}}
 {{- $part := dict "root" . "name" "test" }}
 apiVersion: v1
@@ -8,7 +9,7 @@ metadata:
   annotations: {helm.sh/hook: test, helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
 spec:
   restartPolicy: Never
-  automountServiceAccountToken: false
+  {{- include "zarathustra.commonIdentity" . | nindent 2 }}
   {{- include "zarathustra.podCommon" . | nindent 2 }}
   containers:
     - name: test

@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- /* Creates the topics on the release's own broker. */ -}}
 {{- range (include "zarathustra.workloads" . | fromJson).list }}
 {{- if and (eq .service "gateway") ($.Values.kafka | default dict).enabled (not $.Values.testnet.enabled) }}
@@ -15,7 +16,7 @@ template:
     labels: {{- include "zarathustra.podLabels" . | nindent 6 }}
   spec:
     restartPolicy: Never
-    automountServiceAccountToken: false
+    {{- include "zarathustra.commonIdentity" $root | nindent 4 }}
     {{- include "zarathustra.podCommon" $root | nindent 4 }}
     containers:
       - name: topics

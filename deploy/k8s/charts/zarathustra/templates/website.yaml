@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- /*
 The website's route, and a proxy behind it with the routes of deploy/compose/Caddyfile. The Ingress API can neither
 strip a prefix nor block a path, except with annotations that differ for each controller.
@@ -78,11 +79,11 @@ spec:
       labels: {{- include "zarathustra.podLabels" $part | nindent 8 }}
       annotations: {checksum/caddyfile: {{ include "zarathustra.caddyfile" . | sha256sum | quote }}}
     spec:
-      automountServiceAccountToken: false
+      {{- include "zarathustra.commonIdentity" . | nindent 6 }}
       {{- include "zarathustra.podCommon" . | nindent 6 }}
       containers:
         - name: proxy
-          image: {{ $website.proxyImage }}
+          image: {{ include "zarathustra.inRegistry" (list . $website.proxyImage) }}
           imagePullPolicy: {{ .Values.imagePullPolicy }}
           command: [caddy, run, --config, /run/proxy/Caddyfile]
           env: [{name: LISTEN, value: {{ .Values.listen | quote }}}, {name: XDG_DATA_HOME, value: /tmp}]

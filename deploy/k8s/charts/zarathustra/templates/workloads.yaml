@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- include "zarathustra.check" . }}
 {{- $root := . }}
 {{- range (include "zarathustra.workloads" . | fromJson).list }}
@@ -10,6 +11,9 @@ kind: {{ $kind }}
 metadata:
   name: {{ include "zarathustra.name" $part }}
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+  {{- with .spec.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   {{- if not .spec.autoscaling }}
   replicas: {{ .spec.replicas }}
@@ -26,8 +30,8 @@ spec:
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   template: {{- include "zarathustra.pod" (dict "root" $root "workload" .) | nindent 4 }}
-  {{- with .spec.disk }}
-  volumeClaimTemplates: {{- include "zarathustra.disk" (dict "root" $root "size" .size) | nindent 4 }}
+  {{- if and .spec.disk (not .spec.disk.existingClaim) }}
+  volumeClaimTemplates: {{- include "zarathustra.disk" (dict "root" $root "disk" .spec.disk) | nindent 4 }}
   {{- end }}
 ---
 apiVersion: v1
@@ -36,9 +40,10 @@ metadata:
   name: {{ include "zarathustra.name" $part }}
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
   {{- $runsOnce := or (eq .service "gateway") (and .spec.disk (not .spec.disk.perReplica)) }}
-  {{- if $runsOnce }}
-  annotations: # for an Ingress, Traefik ignores publishNotReadyAddresses unless it connects to the Service's address
-    traefik.ingress.kubernetes.io/service.nativelb: "true"
+  {{- /* For an Ingress, Traefik ignores publishNotReadyAddresses unless it connects to the Service's address. */}}
+  {{- $native := empty $runsOnce | ternary dict (dict "traefik.ingress.kubernetes.io/service.nativelb" "true") }}
+  {{- with merge dict ((.spec.service | default dict).annotations | default dict) $native }}
+  annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
   {{- if $runsOnce }}

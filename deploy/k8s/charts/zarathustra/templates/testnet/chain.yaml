@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- if .Values.testnet.enabled }}
 {{- /*
 The test network's chain is `services.chain`. Releases up to 0.5.0 ran anvil, and their networks stay on it. The pod
@@ -5,6 +6,7 @@ decides by its disk, because a template cannot: under Argo CD, an upgrade render
 */ -}}
 {{- $resources := dict "requests" (dict "cpu" "100m" "memory" "384Mi") "limits" (dict "memory" "1Gi") }}
 {{- $part := dict "root" . "name" "chain" }}
+{{- $blocks := printf "%s-blocks" (include "zarathustra.name" $part) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -20,11 +22,11 @@ spec:
     metadata:
       labels: {{- include "zarathustra.podLabels" $part | nindent 8 }}
     spec:
-      automountServiceAccountToken: false
+      {{- include "zarathustra.commonIdentity" . | nindent 6 }}
       {{- include "zarathustra.podCommon" . | nindent 6 }}
       initContainers:
         - name: copy-anvil
-          image: {{ .Values.testnet.chain.image }}
+          image: {{ include "zarathustra.inRegistry" (list . .Values.testnet.chain.image) }}
           command: [sh, -ec]
           args: ['[ ! -e /var/lib/chain/state.json ] || cp -f "`command -v anvil`" /var/lib/anvil/']
           {{- include "zarathustra.containerSecurity" . | nindent 10 }}
@@ -62,18 +64,20 @@ spec:
       volumes:
         - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
         - {name: anvil, emptyDir: {}}
-        - {name: blocks, persistentVolumeClaim: {claimName: {{ include "zarathustra.name" $part }}-blocks}}
+        - {name: blocks, persistentVolumeClaim: {claimName: {{ .Values.testnet.chain.existingClaim | default $blocks | quote }}}}
   volumeClaimTemplates:
-    {{- include "zarathustra.disk" (dict "root" . "size" .Values.testnet.chain.size) | nindent 4 }}
+    {{- include "zarathustra.disk" (dict "root" . "disk" .Values.testnet.chain) | nindent 4 }}
+{{- if not .Values.testnet.chain.existingClaim }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim # a claim of its own, because an upgrade cannot change a StatefulSet's claim templates
 metadata:
-  name: {{ include "zarathustra.name" $part }}-blocks
+  name: {{ $blocks }}
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}
-{{- $disk := include "zarathustra.disk" (dict "root" . "size" (.Values.testnet.chain.blocksSize | default "20Gi")) }}
-spec: {{ (fromYamlArray $disk | first).spec | toJson }}
+{{- $disk := dict "size" (.Values.testnet.chain.blocksSize | default "20Gi") "storageClassName" .Values.testnet.chain.storageClassName }}
+spec: {{ (include "zarathustra.disk" (dict "root" . "disk" $disk) | fromYamlArray | first).spec | toJson }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service

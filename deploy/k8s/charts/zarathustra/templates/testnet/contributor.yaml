@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- if and .Values.testnet.enabled .Values.testnet.contributor }}
 {{- /*
 Publishes the example project, wins its first reward, and stores a funded account for the user in the Secret

@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- if .Values.testnet.enabled }}
 {{- /*
 Deploys the contracts, registers the operators and creates the topics. Keys and deployment become Secrets and a

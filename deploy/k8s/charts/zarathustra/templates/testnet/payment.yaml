@@ -1,3 +1,4 @@
+{{- include "zarathustra.applyFullname" . -}}
 {{- if .Values.testnet.enabled }}
 {{- /* The last step of `helm test`: submits a model to a new project, and waits for its payment. */ -}}
 {{- $part := dict "root" . "name" "payment" }}
@@ -13,7 +14,7 @@ metadata:
 spec:
   restartPolicy: Never
   activeDeadlineSeconds: 840
-  automountServiceAccountToken: false
+  {{- include "zarathustra.commonIdentity" . | nindent 2 }}
   {{- include "zarathustra.podCommon" . | nindent 2 }}
   containers:
     - name: payment

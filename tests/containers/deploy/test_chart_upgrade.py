@@ -6,7 +6,7 @@ from pathlib import Path
 
 from devnet.contributor import open_account
 from devnet.demo import TERMS
-from tests.kit.containers.release import ATTEMPT_BLOCKS, NAME, build_image, deploy, forward, open_namespace
+from tests.kit.containers.release import ATTEMPT_BLOCKS, NAME, build_image, deploy, forward, kubectl, open_namespace
 from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run, wait_until_empty
 from tests.kit.containers.website import fetch_page
 from tests.kit.helm import CHART
@@ -15,7 +15,7 @@ from tests.kit.paths import ROOT
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.publishing.owner import publish_project
 
-RELEASE_0_2, RELEASE_0_7 = "c10bc50", "68ced7b9"
+RELEASE_0_2, RELEASE_0_7, RELEASE_0_9 = "c10bc50", "68ced7b9", "ffc97245"
 PREVIOUS_TAG = f"{IMAGE_TAG}-previous"
 NO_RELAYER = "--set=services.relayer.enabled=false"  # the contracts of 0.2.0 have no competitions
 # By default, the chart of 0.2.0 uses the image with torch and requests more than two cores.
@@ -51,6 +51,27 @@ async def test_upgrade_from_0_7_with_reused_values_enables_and_announces_new_for
         async with open_account(release.read_network(), "test owner") as owner:
             await publish_project(owner, with_goal, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
         await release.wait_until_settled()
+
+
+async def test_upgrade_from_0_9_with_reused_values_keeps_its_disks_and_loses_no_vote(tmp_path: Path) -> None:
+    with open_namespace(tmp_path) as release:
+        build_image()
+        previous = (f"--set=images.runtime.tag={PREVIOUS_TAG}", "--set=testnet.contributor=false")
+        deploy(*previous, chart=build_release(RELEASE_0_9, tmp_path))
+        disks = list_disks()
+        assert disks
+
+        options = ("--reuse-values", f"--set=images.runtime.tag={IMAGE_TAG}", "--wait", "--timeout=15m")
+        await release.pay_during(lambda: run("helm", "upgrade", NAME, CHART, *options))
+
+        assert list_disks() == disks
+        wait_until_empty(lambda: set(OPT_IN_FORMATS) - set(release.read_network().formats), deadline_s=300)
+        run("helm", "test", NAME, "--timeout=15m")
+        run("helm", "rollback", NAME, "2")  # the current revision, whose hook must accept the deployment file
+
+
+def list_disks() -> set[str]:
+    return set(kubectl("get", "persistentvolumeclaims", "--output=jsonpath={.items[*].metadata.uid}").split())
 
 
 def build_release(commit: str, folder: Path) -> Path:

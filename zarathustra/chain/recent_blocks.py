@@ -23,7 +23,7 @@ from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Retry
 from zarathustra.core.reorgs import Header
-from zarathustra.core.slots import ARRIVAL_SECONDS, SLOT_SECONDS, follows_slots
+from zarathustra.core.slots import ARRIVAL_SECONDS, SLOT_SECONDS, adjust_arrival, follows_slots
 from zarathustra.core.types import Address, BlockNumber
 from zarathustra.system.loop_clock import get_time
 
@@ -60,15 +60,20 @@ class RecentBlocks(Rpc):
         self._now_ms = now_ms
         self._blocks: list[_Block] = []  # each is the parent of the next
         self._punctual_heads = 0
+        self._arrival_s = ARRIVAL_SECONDS
+        self._missed_at_s = 0.0  # the Unix time of the last poll that found no new block
         self._due_at = 0.0  # the event loop's time at which the next block should have arrived
         self._required = BlockNumber(0)
         self._reading_logs = asyncio.Lock()
 
     async def poll_head(self) -> Header:
         """Fetch the latest block from the node. Raises Retry."""
+        polled_at_s = self._now_ms() / 1_000
         block: _Block = await self._rpc.call("eth_getBlockByNumber", LATEST, False, parse=_parse_block)
         if all(block.header != known.header for known in self._blocks):
-            self._accept_head(block)
+            self._accept_head(block, polled_at_s)
+        else:
+            self._missed_at_s = polled_at_s
         return block.header
 
     def get_slot_wait(self) -> float | None:
@@ -94,11 +99,14 @@ class RecentBlocks(Rpc):
         """Answer all calls from the cache, or else send all, because a batch may rely on reaching a single node."""
         return await self._try_cache(calls) or await self._rpc.call_many(calls)
 
-    def _accept_head(self, block: _Block) -> None:
+    def _accept_head(self, block: _Block, polled_at_s: float) -> None:
         head, now_s = block.header, self._now_ms() / 1_000
         last = self._blocks[-1].header if self._blocks else None
         self._punctual_heads = self._punctual_heads + 1 if last and follows_slots(last, head, now_s) else 0
-        self._due_at = get_time() + head.timestamp_s + SLOT_SECONDS + ARRIVAL_SECONDS - now_s
+        if self.get_slot_wait() is not None:
+            missed_s, found_s = self._missed_at_s - head.timestamp_s, polled_at_s - head.timestamp_s
+            self._arrival_s = adjust_arrival(self._arrival_s, missed_s=missed_s, found_s=found_s)
+        self._due_at = get_time() + head.timestamp_s + SLOT_SECONDS + self._arrival_s - now_s
         ancestors = self._blocks if last and last.block_hash == head.parent_hash else []
         self._blocks = [*ancestors, block][-KEPT_BLOCKS:]
 

@@ -5,7 +5,12 @@ from typing import Final
 from zarathustra.core.reorgs import Header
 
 SLOT_SECONDS: Final = 12
-ARRIVAL_SECONDS: Final = 3.0  # into its slot, by when most blocks have reached a provider's nodes
+ARRIVAL_SECONDS: Final = 3.0  # into its slot, by when most blocks reach a provider today; the earliest estimate
+MAX_ARRIVAL_SECONDS: Final = 10.0
+# With these steps, the estimate settles where about one block in ten is late.
+LATER_SECONDS: Final = 1.0
+EARLIER_SECONDS: Final = 0.1
+JITTER_SECONDS: Final = 0.5  # a poll this close to the estimate counts as a test of it
 ROUNDING_SECONDS: Final = 1  # a development chain rounds the time at which it mines
 
 
@@ -20,6 +25,19 @@ def follows_slots(earlier: Header, head: Header, now_s: float) -> bool:
     has_slot_for_each_block = slots >= head.number - earlier.number
     is_recent = -ROUNDING_SECONDS <= now_s - head.timestamp_s <= 2 * SLOT_SECONDS
     return slots > 0 and is_aligned and has_slot_for_each_block and is_recent
+
+
+def adjust_arrival(arrival_s: float, *, missed_s: float, found_s: float) -> float:
+    """Return a better estimate of when blocks arrive, which depends on the provider and on the fork (EIP-7732).
+
+    All times count from the start of one block's slot. A poll at `missed_s` did not find that block yet, and one at
+    `found_s` did. Polls that were far from the estimate, such as an idle service's, leave it unchanged.
+    """
+    if missed_s >= arrival_s - JITTER_SECONDS:
+        return min(arrival_s + LATER_SECONDS, MAX_ARRIVAL_SECONDS)
+    if found_s <= arrival_s + JITTER_SECONDS:
+        return max(arrival_s - EARLIER_SECONDS, ARRIVAL_SECONDS)
+    return arrival_s
 
 
 def compute_wait(known: Header, now_s: float) -> float:

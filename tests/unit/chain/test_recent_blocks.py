@@ -206,3 +206,50 @@ def test_clock_sees_every_block_in_time_and_polls_once_per_slot(
         jobs.cancel()
 
     simulate(play())
+
+
+def test_clock_learns_that_blocks_arrive_late_and_then_that_they_are_early_again() -> None:
+    async def follow(scene: Scene, clock: BlockClock, *, delay_s: int, blocks: int) -> tuple[int, float]:
+        """Return the calls for these blocks, and how far into its slot the clock saw the last one."""
+
+        def get_age(number: int) -> float:
+            return now_ms() / 1_000 - int(scene.node.blocks[number]["timestamp"], 16)
+
+        scene.node.choose_lag = lambda: 1 if get_age(-1) < delay_s else 0
+        scene.node.calls.clear()
+        for _ in range(blocks):
+            await clock.wake()
+            await clock.wait_for_next()
+        return scene.node.calls.total(), get_age(clock.head)
+
+    async def play() -> None:
+        async def poll() -> BlockNumber:
+            return (await scene.cache.poll_head()).number
+
+        scene = Scene()
+        clock = BlockClock(poll, poll_seconds=2, get_slot_wait=scene.cache.get_slot_wait)
+        jobs = asyncio.gather(scene.node.keep_mining(SLOT_SECONDS), clock.run(asyncio.Event()), return_exceptions=True)
+        await follow(scene, clock, delay_s=0, blocks=5)
+        await follow(scene, clock, delay_s=8, blocks=5)
+        calls, age_s = await follow(scene, clock, delay_s=8, blocks=50)
+        assert calls <= 56  # 200 with a fixed estimate
+        assert age_s <= 10
+        calls, age_s = await follow(scene, clock, delay_s=0, blocks=70)
+        assert (calls, age_s) == (70, pytest.approx(ARRIVAL_SECONDS, abs=0.01))
+        jobs.cancel()
+
+    simulate(play())
+
+
+@on_full_cache
+async def test_empty_slots_and_idle_polls_do_not_delay_the_next_poll(scene: Scene) -> None:
+    for _ in range(5):
+        for _ in range(SLOT_SECONDS):  # a slot passes without a block
+            await asyncio.sleep(1)
+            await scene.cache.poll_head()
+        await scene.pass_slot()
+    await asyncio.sleep(SLOT_SECONDS)
+    scene.node.mine()
+    await asyncio.sleep(9)
+    await scene.cache.poll_head()
+    assert scene.cache.get_slot_wait() == pytest.approx(SLOT_SECONDS + ARRIVAL_SECONDS - 9, abs=0.01)

@@ -26,10 +26,16 @@ x-own: &own # our containers: no privileges, and read-only except for /tmp and v
   healthcheck: # only for reporting: a hung service exits by itself, and Docker restarts it
     test:
       - CMD
-      - python
-      - -ISc
-      - import urllib.request; urllib.request.urlopen("http://127.0.0.1:9100/readyz", timeout=10)
-    interval: 30s
+      - bash # the image has no curl, and starting Python costs as much CPU time as the idle service
+      - -c
+      - |
+        exec 3<>/dev/tcp/127.0.0.1/9100 || exit 1
+        printf 'GET /readyz HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n' >&3
+        read -r -d '' -t 10 response <&3
+        echo "$$response"
+        [[ $$response == HTTP/1.?' 200 '* ]]
+    interval: 1m
+    retries: 2
     start_period: 5m
     start_interval: 5s
 
@@ -75,6 +81,12 @@ x-kafka-settings: &kafka-settings # one broker without logins; each also needs K
   KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1" # leases need it: without one, nobody votes or posts
   KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
   KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+  # These lower the CPU time of an idle broker.
+  KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1
+  KAFKA_METADATA_MAX_IDLE_INTERVAL_MS: "0" # otherwise it writes an empty record twice a second
+  KAFKA_NUM_NETWORK_THREADS: "2"
+  KAFKA_NUM_IO_THREADS: "4"
+  KAFKA_BACKGROUND_THREADS: "2"
 
 x-store: &store
   <<: *own

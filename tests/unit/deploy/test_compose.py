@@ -1,5 +1,6 @@
 """Tests that the Docker Compose files give each service the settings it needs and no extra privileges."""
 
+import asyncio
 import dataclasses
 import re
 import subprocess
@@ -9,12 +10,16 @@ from typing import Any
 import pytest
 import yaml
 
+from devnet.parts.kafka import JVM_OPTIONS, SERVER_PROPERTIES
 from tests.kit.paths import ROOT
 from tools.pages.settings import SERVICES
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.runtime.health import Health
+from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.settings import list_variables
 from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.operators.compose import GATEWAY_FOLDER, SITE_ADDRESSES
+from zarathustra.telemetry.metrics import Metrics
 
 COMPOSE = ROOT / "deploy" / "compose"
 CONTAINERS: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.yaml").read_text())["services"]
@@ -80,6 +85,23 @@ def test_containers_restart_after_a_reboot() -> None:
 def test_services_have_a_health_check_but_jobs_do_not() -> None:
     assert all("/readyz" in CONTAINERS[name]["healthcheck"]["test"][-1] for name in OWN)
     assert all(CONTAINERS[name]["healthcheck"] == {"disable": True} for name in JOBS)
+
+
+async def test_health_check_passes_only_while_the_service_is_ready() -> None:
+    async def check(port: int) -> tuple[int, str]:
+        _, *command, script = CONTAINERS["store"]["healthcheck"]["test"]
+        script = script.replace("$$", "$").replace("9100", str(port))
+        done = await asyncio.to_thread(subprocess.run, [*command, script], capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout
+
+    health = Health()
+    async with serve_http(build_app(health, Metrics("store")), "127.0.0.1:0") as port:
+        assert (await check(port))[0] == 0
+        health.wait_for("disk", "only 200 bytes are free")
+        status, output = await check(port)
+        assert status == 1
+        assert "only 200 bytes are free" in output
+    assert await check(port) == (1, "")
 
 
 def test_each_image_is_built_by_one_service() -> None:
@@ -176,6 +198,19 @@ def test_single_kafka_broker_uses_replication_factor_one(broker: str) -> None:
         "TRANSACTION_STATE_LOG_MIN_ISR",
     )
     assert [CONTAINERS[broker]["environment"][f"KAFKA_{name}"] for name in names] == ["1", "1", "1"]
+
+
+def test_all_brokers_have_the_idle_settings_that_are_measured_on_the_devnet() -> None:
+    names = ("metadata.max.idle.interval.ms", "num.network.threads", "num.io.threads", "background.threads")
+    measured = dict(line.split("=", 1) for line in SERVER_PROPERTIES.splitlines() if line.startswith(names))
+    chart = (ROOT / "deploy/k8s/charts/zarathustra/templates/kafka.yaml").read_text()
+    for broker in (WEBSITE["broker"], *(CONTAINERS[name] for name in BROKERS)):
+        environment = broker["environment"]
+        assert {name: environment["KAFKA_" + name.upper().replace(".", "_")] for name in names} == measured
+        options = environment["KAFKA_JVM_PERFORMANCE_OPTS"]
+        assert {*options.split()} <= {*JVM_OPTIONS}
+        assert options in chart
+    assert all(f" {name}={value}\n" in chart for name, value in measured.items())
 
 
 def test_prometheus_scrapes_every_service() -> None:

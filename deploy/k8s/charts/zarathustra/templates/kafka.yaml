@@ -53,6 +53,11 @@ data:
     share.coordinator.state.topic.replication.factor=1
     share.coordinator.state.topic.min.isr=1
     group.initial.rebalance.delay.ms=0
+    # These lower the CPU time of an idle broker, which otherwise writes an empty record twice a second.
+    metadata.max.idle.interval.ms=0
+    num.network.threads=2
+    num.io.threads=4
+    background.threads=2
 ---
 apiVersion: v1
 kind: Service
@@ -83,8 +88,9 @@ containers:
     env:
       - {name: LOG_DIR, value: /tmp}
       - {name: KAFKA_HEAP_OPTS, value: "-Xms128m -Xmx512m"}
+      - {name: KAFKA_JVM_PERFORMANCE_OPTS, value: "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"} # less CPU time when idle
     ports: [{name: kafka, containerPort: 9092}]
-    readinessProbe: {tcpSocket: {port: kafka}, periodSeconds: 2}
+    readinessProbe: {tcpSocket: {port: kafka}, periodSeconds: 5}
     {{- include "zarathustra.containerSecurity" . | nindent 4 }}
     {{- $resources := dict "requests" (dict "cpu" "200m" "memory" "512Mi") "limits" (dict "memory" "1Gi") }}
     {{- $resources = mustMergeOverwrite (deepCopy .Values.serviceDefaults.resources) $resources }}

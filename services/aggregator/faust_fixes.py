@@ -15,7 +15,7 @@ from typing import Any, Final
 from faust.tables.manager import TableManager
 from faust.tables.recovery import RebalanceAgain, Recovery, ServiceStopped
 from faust.transport.consumer import RecordMap
-from faust.transport.drivers.aiokafka import Consumer
+from faust.transport.drivers.aiokafka import AIOKafkaConsumerThread, Consumer
 from faust.types import TP
 from mode import Service
 
@@ -25,6 +25,16 @@ from zarathustra.telemetry.log import get_logger
 
 MISSING_SECONDS: Final = 2.0  # long enough for fetched changelog records to reach the table
 PAUSED_SECONDS: Final = 0.1
+FETCHER_SECONDS: Final = 5.0  # only a fallback: responses, seeks and rebalances wake aiokafka's fetcher
+
+
+class _QuietThread(AIOKafkaConsumerThread):
+    """Sets aiokafka's `consumer_timeout_ms`, for which Faust has no setting. The default wakes it every 0.2 s."""
+
+    def _create_consumer(self, loop: asyncio.AbstractEventLoop) -> Any:
+        consumer = super()._create_consumer(loop)
+        consumer._consumer_timeout = FETCHER_SECONDS
+        return consumer
 
 
 class GuardedConsumer(Consumer):
@@ -34,6 +44,9 @@ class GuardedConsumer(Consumer):
         super().__init__(*args, **options)
         self._progress = progress
         self._fetch_or_seek = asyncio.Lock()
+
+    def _new_consumer_thread(self) -> AIOKafkaConsumerThread:
+        return _QuietThread(self, loop=self.loop, beacon=self.beacon)
 
     async def seek_to_committed(self) -> Mapping[TP, int]:
         """Seek each partition to its committed offset, or to its beginning if it has none."""

@@ -21,7 +21,7 @@ from zarathustra.runtime.consumer_group import join_group
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
-RENEW_S: Final = 0.5  # poll timeout on the lease topic
+RENEW_S: Final = 1.0  # poll timeout on the lease topic
 DRAIN_S: Final = 5.0  # grace period for the work after its term ends; shorter than the service's
 ACTIVE, STANDBY = "active", "standby"
 

@@ -3,9 +3,13 @@
 import asyncio
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import psutil
 import pytest
+from aiokafka import AIOKafkaConsumer
+from aiokafka.client import AIOKafkaClient
+from aiokafka.protocol.fetch import FetchRequest
 
 from devnet.parts.kafka import KafkaBroker
 from tests.kit.bus.buses import KafkaBus, unique_name
@@ -13,6 +17,7 @@ from tests.kit.bus.records import read
 from tests.kit.waiting import until, within
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import create_topics, fetch_broker_count
+from zarathustra.bus.kafka.fetch_wait import LONG_WAIT_MS, SHORT_WAIT_MS
 from zarathustra.bus.kafka.member import KafkaConsumer, KafkaProducer
 from zarathustra.bus.kafka.reading import iter_topic
 from zarathustra.bus.records import Record
@@ -27,6 +32,58 @@ async def test_consumer_owns_no_key_of_an_unknown_topic(kafka_bootstrap: str) ->
     await create_topics(access, profile=Profile.TEST, groups=[group])
     async with KafkaConsumer(access, group=group, topics=[group_topics(group).retry]) as consumer:
         assert not consumer.is_owner_of("no-such-topic", b"key")
+
+
+async def test_partitions_can_be_used_before_the_consumer_has_finished_starting(
+    kafka_bootstrap: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A service's health check runs in another task, and uses the first partition that it sees."""
+    access, group = BusAccess(kafka_bootstrap), unique_name("group")
+    await create_topics(access, profile=Profile.TEST, groups=[group])
+    consumer, start = KafkaConsumer(access, group=group, topics=[group_topics(group).retry]), AIOKafkaConsumer.start
+
+    async def start_and_fail(client: AIOKafkaConsumer) -> None:
+        await start(client)
+        await until(consumer.get_assignment)
+        assert await consumer.fetch_committed(min(consumer.get_assignment())) is None
+        raise TimeoutError
+
+    monkeypatch.setattr(AIOKafkaConsumer, "start", start_and_fail)
+    with pytest.raises(Retry):
+        await consumer.__aenter__()
+    assert not consumer.get_assignment()
+
+
+async def test_fetch_waits_long_only_if_no_partition_can_be_delayed(
+    kafka_bootstrap: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    access, group = BusAccess(kafka_bootstrap), unique_name("group")
+    topic, send = group_topics(group).retry, AIOKafkaClient.send
+    fetches: list[tuple[int, int]] = []  # each request's number of partitions, and its wait
+
+    async def note_fetch(client: AIOKafkaClient, node: int, request: Any, **options: Any) -> Any:
+        if isinstance(request, FetchRequest):
+            fetches.append((sum(len(partitions) for _, partitions in request.topics), request._max_wait_ms))
+        return await send(client, node, request, **options)
+
+    async def expect(partitions: int, wait_ms: int) -> None:
+        await until(lambda: fetches[-1:] == [(partitions, wait_ms)])
+
+    monkeypatch.setattr(AIOKafkaClient, "send", note_fetch)
+    await create_topics(access, profile=Profile.TEST, groups=[group])
+    consumer = KafkaConsumer(access, group=group, topics=[topic])
+    async with KafkaProducer(access, client_id="test") as producer, consumer:
+        await expect(3, LONG_WAIT_MS)
+        assert fetches[0][1] == SHORT_WAIT_MS  # the lag is unknown until its response
+        await producer.send([Record(topic, b"k", b"v")])
+        await expect(2, SHORT_WAIT_MS)  # without the partition whose record is unread
+        (delivery,) = await read(consumer, 1)
+        consumer.pause([delivery.get_partition()])
+        assert not await consumer.fetch(max_records=1, timeout_s=0)  # drops the emptied buffer
+        fetches.clear()
+        await expect(2, SHORT_WAIT_MS)
+        consumer.resume(consumer.get_assignment())
+        await expect(3, LONG_WAIT_MS)
 
 
 async def test_closed_clients_leave_no_open_connections(kafka_bootstrap: str) -> None:
@@ -86,7 +143,9 @@ async def test_members_with_the_same_instance_id_eventually_share_the_partitions
 @pytest.mark.slow
 async def test_producer_waits_while_the_only_broker_is_fenced(tmp_path: Path) -> None:
     """The broker's heartbeat interval exceeds its session timeout, so it is fenced half of the time."""
-    broker = KafkaBroker(tmp_path, extra_properties="broker.heartbeat.interval.ms=6000\n")
+    broker = KafkaBroker(
+        tmp_path, extra_properties="broker.heartbeat.interval.ms=6000\nbroker.session.timeout.ms=3000\n"
+    )
 
     async def is_fenced() -> bool:
         try:

@@ -16,6 +16,7 @@ from zarathustra.bus.kafka.admin import check_topics
 from zarathustra.bus.kafka.batches import skip_unreadable_batches
 from zarathustra.bus.kafka.connection import build_options, kafka_errors, start_client, stop_client
 from zarathustra.bus.kafka.continuity import ContinuityCheck
+from zarathustra.bus.kafka.fetch_wait import LONG_WAIT_MS, SHORT_WAIT_MS, wait_longer_when_idle
 from zarathustra.bus.kafka.membership import Membership
 from zarathustra.bus.kafka.records import pack_records
 from zarathustra.bus.port import RevokeCallback
@@ -30,11 +31,9 @@ MAX_REQUEST_BYTES: Final = 1_048_576  # Kafka's default; dead-letter topics acce
 # A topic's `max.message.bytes` also limits batches. A request holds one batch per partition, and Azure Event Hubs
 # closes the connection at 1,046,528 bytes, so a larger request would be retried forever.
 MAX_BATCH_BYTES: Final = 65_536
-# A fetch returns as soon as there is a record. Only a resumed partition has to wait for the running fetch to end.
-FETCH_WAIT_MS: Final = 500
-HEARTBEAT_MS: Final = 1_000  # at most a third of the session timeout
+HEARTBEAT_MS: Final = 2_000  # a member learns of a rebalance this late; at most a third of the session timeout
 REBALANCE_TIMEOUT_MS: Final = 60_000  # longer than the loop needs to finish or cancel its work
-MAX_POLL_INTERVAL_MS: Final = 300_000  # the loop fetches at least once a second, even when it is full
+MAX_POLL_INTERVAL_MS: Final = 300_000  # the loop fetches every few seconds, even when it is full
 
 
 class KafkaProducer:
@@ -157,14 +156,20 @@ class KafkaConsumer:
             # With read_committed, an attacker's unfinished transaction would block this consumer forever.
             isolation_level="read_uncommitted",
             session_timeout_ms=self._session_timeout_ms,
-            heartbeat_interval_ms=HEARTBEAT_MS,
+            heartbeat_interval_ms=min(HEARTBEAT_MS, self._session_timeout_ms // 3),
             rebalance_timeout_ms=REBALANCE_TIMEOUT_MS,
             max_poll_interval_ms=MAX_POLL_INTERVAL_MS,
-            fetch_max_wait_ms=FETCH_WAIT_MS,
+            fetch_max_wait_ms=SHORT_WAIT_MS,
+            consumer_timeout_ms=2 * LONG_WAIT_MS,  # only a fallback: responses and rebalances wake the fetcher
         )
         consumer.subscribe(self._topics, listener=self._membership)
-        await start_client(consumer)
-        self._consumer = consumer
+        self._consumer = consumer  # partitions can arrive before the start returns, and other tasks then use them
+        try:
+            await start_client(consumer)
+        except BaseException:
+            self._membership.end()
+            raise
+        wait_longer_when_idle(consumer)
         if self._group is None:
             await self._assign_all()
         return self

@@ -19,7 +19,7 @@ class ConsumerLoopSettings:
     first_delay_ms: int = 1_000
     max_delay_ms: int = 300_000
     fetch_timeout_s: float = 0.1  # also about how long a finished record waits for its commit
-    idle_timeout_s: float = 1.0  # the fetch timeout when there is nothing to commit
+    idle_timeout_s: float = 5.0  # the fetch timeout when there is nothing to commit; a record or a stop ends the wait
     revoke_grace_s: float = 5.0  # delays the rebalance; unfinished records are repeated by the next owner
     drain_grace_s: float = 20.0  # `lifecycle.DRAIN_SECONDS`, if shorter, ends the drain first
     invalid_window: int = 100

@@ -6,12 +6,19 @@ has false positives, but no false negatives.
 
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
+from zarathustra.chain.nodes.quantities import parse_data
 from zarathustra.core.keccak import keccak
 
 BLOOM_LENGTH: Final = 256
 _BIT_MASK: Final = 8 * BLOOM_LENGTH - 1
+
+
+def parse_bloom(header: Any) -> int | None:
+    """Return the bloom filter in a block's JSON, or None if it has none of the usual length, as under EIP-7668."""
+    bloom = parse_data(header.get("logsBloom") or "0x")
+    return int.from_bytes(bloom, "big") if len(bloom) == BLOOM_LENGTH else None
 
 
 def compute_bloom(items: Iterable[bytes]) -> int:

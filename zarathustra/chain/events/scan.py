@@ -13,7 +13,7 @@ from zarathustra.chain.calls import (
     fetch_views,
     parse_header,
 )
-from zarathustra.chain.events.blooms import BLOOM_LENGTH
+from zarathustra.chain.events.blooms import parse_bloom
 from zarathustra.chain.events.facts import DecodeFact, build_fact_decoder
 from zarathustra.chain.events.logs import (
     Log,
@@ -26,7 +26,7 @@ from zarathustra.chain.events.logs import (
     scan_spans,
 )
 from zarathustra.chain.events.receipts import fetch_logs_in_receipts
-from zarathustra.chain.nodes.quantities import format_data, parse_data
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredTask
@@ -213,9 +213,8 @@ class ChainScanner:
             header: Header | None = call.parse(answer)
             if header is None:
                 raise Retry(Reason.STALE_HEAD, "node lacks a block", number=number)
-            if answer.get("logsBloom") is not None:
-                bloom = parse_data(answer["logsBloom"], length=BLOOM_LENGTH)
-                self._blooms[header.block_hash] = int.from_bytes(bloom, "big")
+            if (bloom := parse_bloom(answer)) is not None:  # without one, an empty list of logs cannot be checked
+                self._blooms[header.block_hash] = bloom
             return header
 
         return call._replace(parse=parse)

@@ -158,11 +158,13 @@ async def test_node_is_queried_once_if_the_bloom_rules_out_logs() -> None:
     assert node.count_calls("eth_getLogs") == 1
 
 
-async def test_empty_log_result_is_accepted_if_the_header_has_no_bloom() -> None:
-    node = ContractNode()
+@pytest.mark.parametrize("bloom", [None, "0x", "0x01"], ids=["absent", "empty as in EIP-7668", "short"])
+async def test_logs_are_accepted_unchecked_if_the_header_has_no_bloom(bloom: str | None) -> None:
+    node = ContractNode(events=[(12, CHANGED)])
     find_block = node.rpc.answers["eth_getBlockByNumber"]
-    node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: {**find_block(name, full), "logsBloom": None}
+    node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: {**find_block(name, full), "logsBloom": bloom}
     assert await read_block(node, 11) == []
+    assert await read_block(node, 12) == [CHANGED]
 
 
 async def test_missing_block_header_raises_retry() -> None:

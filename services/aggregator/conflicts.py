@@ -6,16 +6,19 @@
       ▼
     proveConflict ─▶ accepted: filed
                   ├▶ already slashed: not_needed
+                  ├▶ gas above the cap: wait until it falls, and start over
                   ╰▶ reverted: its reason; no retry
 
 No state is stored. The contract slashes an operator for conflicts at most once per task, and since 0.3.0 once per
 epoch. The transaction is simulated first, so a proof is not sent twice after a crash.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass
 
 from services.aggregator.turns import fetch_rotation
 from zarathustra.chain.port import Deployment, Receipt, TaskReader, TaskSender
+from zarathustra.chain.sending.flights import GasTooExpensive
 from zarathustra.core.aggregation.proofs import is_punishable
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Invalid
@@ -57,6 +60,14 @@ class ConflictFiler:
 
         Raises Retry, and Invalid for an unknown task.
         """
+        while True:
+            with suppress(GasTooExpensive):
+                return await self._file_in_turn(found)
+            await self._ports.clock.wait_for_next()
+            while await self._ports.sender.is_gas_too_expensive():
+                await self._ports.clock.wait_for_next()
+
+    async def _file_in_turn(self, found: ConflictFound) -> None:
         task = await self._wait_for_turn(found.first.evaluation.task_id)
         try:
             receipt = await self._check_and_send_proof(task, found)

@@ -4,6 +4,7 @@
                   │         ▲            │
                   │         └─ changes ──┘
                   ├─ TooEarly ─▶ deferred and retried at each block; later records continue
+                  ├─ Unreadable ▶ held while its task is open; later records continue
                   ├─ Retry ────▶ retried with backoff; later records wait
                   └─ Invalid ──▶ dead letter
 
@@ -19,6 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final, Protocol
 
+from services.aggregator.unreadable import HeldRecords, Unreadable
 from zarathustra.bus.dead_letters import build_dead_letter
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.core.aggregation.changes import Change, TaskRead
@@ -41,7 +43,7 @@ from zarathustra.telemetry.metrics import Metrics
 
 FIRST_DELAY_S: Final = 0.25
 MAX_DELAY_S: Final = 10.0
-MAX_EARLY: Final = 1_000  # deferred records; beyond this, an early record blocks those behind it
+MAX_EARLY: Final = 1_000  # deferred records; beyond this, one blocks the others until our node has caught up
 MAX_READS: Final = 32  # concurrent task reads per tick: a thousand must fit into one block time
 
 ReadChanges = Callable[[Delivery], Awaitable[Sequence[Change]]]
@@ -96,6 +98,7 @@ class FoldLoop:
         self._rules = rules
         self._one_at_a_time = asyncio.Lock()  # records and ticks update the same states
         self._early: dict[object, tuple[Delivery, OnFolded]] = {}
+        self._held = HeldRecords()
         self._letters = DeadLetterQuota()
         self._resting: dict[TaskId, BlockNumber] = {}  # final tasks, and when each is read again
         self._log = get_logger(component="fold")
@@ -111,12 +114,17 @@ class FoldLoop:
         """Process a Kafka record, and call `on_folded` once its output is published and the task's state is updated.
 
         Temporary failures are retried forever, because dropping a record would lose a vote. A record that our RPC node
-        cannot verify yet is deferred, and is processed after this call has returned.
+        cannot verify yet, or whose task cannot be read, is deferred, and is processed after this call has returned.
         """
+        self._held.note_arrival(delivery)
         delays = Backoff(FIRST_DELAY_S, MAX_DELAY_S).delays()
         while True:
             try:
+                await self._reject_overflow()
                 await self._handle_once(delivery)
+            except Unreadable as error:
+                self._hold(delivery, on_folded, error)
+                return
             except Retry as error:
                 self._report_retry(error, delivery.record.key)
                 if isinstance(error, TooEarly) and len(self._early) < MAX_EARLY:
@@ -129,11 +137,12 @@ class FoldLoop:
 
     def list_deferred(self) -> list[Delivery]:
         """Return the deferred records that have not been processed yet."""
-        return [delivery for delivery, _ in self._early.values()]
+        return [*(delivery for delivery, _ in self._early.values()), *self._held.list_deliveries()]
 
     def drop_deferred(self) -> None:
         """Drop the deferred records, which Kafka will deliver again."""
         self._early.clear()
+        self._held.clear()
 
     async def run_timer(
         self, clock: BlockClock, stop: asyncio.Event, is_recovered: Callable[[], bool] = lambda: True
@@ -154,6 +163,7 @@ class FoldLoop:
         problem shows at the first block rather than at the next vote.
         """
         await self._retry_deferred()
+        await run_concurrently(self._retry_held, self._held.take_due(head), at_once=MAX_READS)
         # Other keys are from a newer release.
         tasks = [task_id for task_id in self._table.list_tasks() if len(task_id) == 32]
         self._resting = {task_id: self._resting[task_id] for task_id in tasks if task_id in self._resting}
@@ -163,9 +173,36 @@ class FoldLoop:
     async def _retry_deferred(self) -> None:
         for place, (delivery, on_folded) in list(self._early.items()):
             with suppress(Retry):  # the next tick tries again
-                await self._handle_once(delivery)
+                try:
+                    await self._handle_once(delivery)
+                except Unreadable as error:
+                    if self._early.pop(place, None) is not None:
+                        self._hold(delivery, on_folded, error)
                 if self._early.pop(place, None) is not None:  # unless it was dropped meanwhile
                     on_folded()
+
+    def _hold(self, delivery: Delivery, on_folded: OnFolded, error: Unreadable) -> None:
+        self._report_retry(error, delivery.record.key)
+        self._held.add(delivery, on_folded, error)
+
+    async def _retry_held(self, numbers: Sequence[int]) -> None:
+        """Process one task's held records. If it is still unreadable, they stay until it ends, and are then refused."""
+        with suppress(Retry):  # a later tick tries again
+            for number in numbers:
+                if (held := self._held.get(number)) is None:
+                    continue
+                try:
+                    await self._handle_once(held.delivery)
+                except Unreadable as error:
+                    if error.is_open:
+                        return
+                    await self._reject(held.delivery, error)
+                self._held.release(number)
+
+    async def _reject_overflow(self) -> None:
+        while (number := self._held.find_overflow()) and (held := self._held.get(number)):
+            await self._reject(held.delivery, held.error)
+            self._held.release(number)
 
     async def _tick_task(self, task_id: TaskId, head: BlockNumber) -> None:
         try:
@@ -190,7 +227,7 @@ class FoldLoop:
             await self._apply_changes(TaskId(delivery.record.key), changes)
         self._handled.labels(topic=topic, ending="folded").inc()
 
-    async def _reject(self, delivery: Delivery, error: Invalid) -> None:
+    async def _reject(self, delivery: Delivery, error: ZarathustraError) -> None:
         """Count an invalid record, and dead-letter it unless its sender is over the dead-letter quota."""
         topic = delivery.record.topic
         self._handled.labels(topic=topic, ending=error.reason.code).inc()

@@ -4,11 +4,13 @@ record ─▶ sender in an operator set? ─▶ within its rate limits? ─▶ e
   ─▶ read the task and its set from our node ─▶ sender in that set? ─▶ checks per message type
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from functools import partial
+from typing import Final, TypeVar
 
 from services.aggregator.early_records import EarlyRecordPolicy
+from services.aggregator.unreadable import TaskFailures, Unreadable
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.aggregation.changes import (
     AbstentionAccepted,
@@ -36,6 +38,8 @@ from zarathustra.signing.ecdsa import recover_address
 # also stops anyone from crowding out an operator's next vote by replaying its earlier ones.
 MAX_ON_TASK: Final = 8
 MAX_RECORD_BYTES: Final = 16_384  # honest records have 500; up to a thousand unverified ones may be deferred
+
+T = TypeVar("T")
 
 ALLOWED = {
     Topic.EVALUATIONS: (EvaluationProposed,),
@@ -71,11 +75,13 @@ class Intake:
     domain: Domain  # AttestationCenter's
     patience: EarlyRecordPolicy
     shares: PerBlockLimiter = field(default_factory=PerBlockLimiter)  # per sender and task, then per sender
+    failures: TaskFailures = field(default_factory=TaskFailures)
 
     async def read(self, delivery: Delivery) -> Sequence[Change]:
         """Validate a proposal or vote, and return the reducer's inputs: the task's on-chain state, then the message.
 
-        Raises Retry on a temporary failure, and Invalid if the record must be ignored.
+        Raises Retry on a temporary failure, Unreadable if it concerns only this task, and Invalid if the record must be
+        ignored.
         """
         if delivery.record.count_bytes() > MAX_RECORD_BYTES:
             raise Invalid(Reason.OVERSIZE, "record", limit=MAX_RECORD_BYTES)
@@ -86,7 +92,11 @@ class Intake:
         if not isinstance(message, ALLOWED.get(Topic(delivery.record.topic), ())):
             raise Invalid(Reason.UNKNOWN_TYPE, "message does not belong on its topic", type=type(message).__name__)
 
-        task = await self._read_task(delivery, sender)
+        try:
+            task = await self._read_task(delivery, sender)
+        except Unreadable:
+            self.shares.admit(*self._choose_rate_limit_key(sender, record, head), head)
+            raise
         self.shares.admit(*self._choose_rate_limit_key(sender, record, head), head)
         if task.operators.find(sender) is None:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "sender is not in the task's set", sender=sender.hex())
@@ -127,11 +137,14 @@ class Intake:
         task_id = TaskId(delivery.record.key)
         self.patience.check(sender, task_id)
         try:
-            return await self.tasks.read(task_id)
+            return await self._guard(task_id, partial(self.tasks.read, task_id))
         except Invalid as error:
             if error.reason is Reason.UNKNOWN_TASK and await self.patience.is_ahead(delivery, sender):
                 raise TooEarly(error.reason, error.message, **error.details) from error
             raise
+
+    async def _guard(self, task_id: TaskId, read: Callable[[], Awaitable[T]]) -> T:
+        return await self.failures.guard(task_id, read, self.tasks.view, self.tasks.clock)
 
     async def _check_proposal(
         self, proposal: EvaluationProposed, read: TaskRead, sender: OperatorId, delivery: Delivery
@@ -157,7 +170,7 @@ class Intake:
         The contract checks the seed again when the operators' votes are posted.
         """
         if self.seeds.is_due(task):
-            return await self.tasks.view.derive_seed(task)
+            return await self._guard(task.task_id, partial(self.tasks.view.derive_seed, task))
         if await self.patience.is_ahead(delivery, sender):
             raise TooEarly(Reason.NO_SEED, "our node does not have the seed block yet")
         raise Invalid(Reason.NO_SEED, "proposal came before its seed block")

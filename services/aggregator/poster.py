@@ -6,6 +6,7 @@
       │ our turn, or waited long enough? ── no ─▶ wait for that block, and read the task again
       ▼
     submitTask ─▶ accepted: CertificatePosted
+               ├▶ gas above the cap: wait until it falls or the task ends, and start over
                ╰▶ reverted: TaskStalled, unless the task no longer accepts the certificate (as above)
 
 Certificates that are due at the same time share a transaction (`chain.sending.shared`). In a burst, they wait for
@@ -17,6 +18,7 @@ the service stops between a mined transaction and its CertificatePosted, the nex
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
@@ -25,6 +27,7 @@ from services.aggregator.fold_loop import ReadTask
 from services.aggregator.turns import SPARE_BLOCKS, fetch_rotation
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
+from zarathustra.chain.sending.flights import GasTooExpensive
 from zarathustra.core.aggregation.rules import may_certify
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain, evaluation_hash
@@ -128,10 +131,22 @@ class Poster:
         if isinstance(message, ConflictFound):
             await self._file_conflict(message)
             return ()
-        task = await self._wait_for_turn(message)
-        if not may_certify(task, _vote_of(message), _next_block(self._ports.clock.head)):
-            return await self._report_if_already_posted(message, task)
-        return await self._post(message, task)
+        while True:
+            task = await self._wait_for_turn(message)
+            if not may_certify(task, _vote_of(message), _next_block(self._ports.clock.head)):
+                return await self._report_if_already_posted(message, task)
+            with suppress(GasTooExpensive):
+                return await self._post(message, task)
+            await self._wait_for_gas(_vote_of(message))
+
+    async def _wait_for_gas(self, vote: Vote) -> None:
+        """Wait until gas is below the cap, or the task no longer accepts the vote. The vote count reads it anyway."""
+        ports = self._ports
+        while True:
+            head = await ports.clock.wait_for_next()
+            task = (await ports.read_task(vote.task_id)).task
+            if not may_certify(task, vote, _next_block(head)) or not await ports.sender.is_gas_too_expensive():
+                return
 
     async def _wait_for_turn(self, certificate: CertificateIssued) -> Task:
         """Wait until this operator should post a certificate (the aggregated votes), and return the task as it is then.

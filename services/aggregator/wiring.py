@@ -88,7 +88,9 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 "clock": lambda: follow_chain(chain, runtime),
                 "fold": lambda: fold.run(chain.clock, runtime.stop),
                 "poster": post,
-                "gas": lambda: watch_gas(chain, runtime, "signing", Address(signer.operator_id), CERTIFICATE),
+                "gas": lambda: watch_gas(
+                    chain, runtime, "signing", Address(signer.operator_id), CERTIFICATE, max_fee=settings.max_fee
+                ),
                 "readiness": lambda: watch_recovery(fold, runtime),
                 "liveness": lambda: watch_progress(fold, runtime),
                 "changelog": lambda: watch_changelog(settings.bus_access, signer.operator_id, runtime.stop),

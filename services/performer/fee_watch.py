@@ -45,7 +45,10 @@ class FeeWatch:
             try:
                 if key not in quotes:
                     quotes[key] = await self._fetch_quote(project_id, token)
-            except (Retry, Invalid) as error:
+            except Invalid as error:  # asking again would fail too, and keep the other projects unchecked
+                self._log.info("Fee not checked", project_id=project_id, reason=error.reason.code)
+                quotes[key] = None
+            except Retry as error:
                 self._log.info("Fee check postponed", project_id=project_id, reason=error.reason.code)
                 return
             del self._unchecked[project_id]

@@ -112,6 +112,7 @@ class Performer:
         self._competition_places = Places(share=MAX_FOLLOWED_TASKS)
         self._inputs = InputStore(ports.writer, ports.market, ports.chain_id, has_gateway=ports.has_gateway)
         self._origins = BoundedDict[TaskId, Origin](MAX_REMEMBERED_TASKS)
+        self._of_unknown_markets = BoundedDict[TaskId, None](MAX_REMEMBERED_TASKS)  # skipped until a restart
         self._running: set[asyncio.Task[None]] = set()  # one background asyncio task per tracked task
         self._deprioritized = Deprioritized(metrics)
         self._early_slots = asyncio.Semaphore(MAX_EARLY)
@@ -135,9 +136,14 @@ class Performer:
         match read_chain_event(delivery):
             case ChainEvent(fact=TaskOpened(task_id=task_id)):
                 await self._ports.clock.wake()
-                # If our RPC node is behind, this raises and the record is retried.
-                await self._fetch_project_and_fee(task_id)
-                self._start(task_id)
+                try:
+                    await self._fetch_project_and_fee(task_id)
+                except Retry as error:
+                    if error.reason is not Reason.UNKNOWN_MARKET:
+                        raise  # our RPC node may be behind, so the record is retried
+                    self._note_failure(task_id, error.reason)
+                else:
+                    self._start(task_id)
             case Retracted(event=ChainEvent(fact=TaskOpened(task_id=task_id))):
                 # Only our own RPC node decides whether the task still exists. `perform` rereads it after a reorg.
                 self._note_failure(task_id, Reason.RETRACTED)
@@ -374,7 +380,7 @@ class Performer:
             self._log.warning("Open tasks not read", reason=error.reason.code)
             self._ports.clock.request_head()
             return []
-        known = [(task_id, self._origins.get(task_id)) for task_id in tasks]
+        known = [(task_id, self._origins.get(task_id)) for task_id in tasks if task_id not in self._of_unknown_markets]
         if any(origin is None or not self._ports.owns(origin.project_id) for _, origin in known):
             self._ports.clock.request_head()  # we may have to take over from another replica
         new = [task_id for task_id, origin in known if origin is None]
@@ -397,6 +403,8 @@ class Performer:
             self._note_failure(task_id, error.reason)
 
     def _note_failure(self, task_id: TaskId, reason: Reason) -> None:
+        if reason is Reason.UNKNOWN_MARKET:  # or they would stay new at every sweep, and crowd out older tasks
+            self._of_unknown_markets[task_id] = None
         self._failures.labels(reason=reason.code).inc()
         self._log.warning("Attempt not performed", task_id=task_id, reason=reason.code)
 

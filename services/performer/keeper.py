@@ -8,13 +8,14 @@ the stake source, and `competitions` those on Holdout.
 Every operator may run a keeper. They take turns, so that only one sends a transaction: the operator whose turn it is
 acts at once, the next one some blocks later, and so on. Each call is simulated first. A gate, token or stake source can
 pass the simulation and then waste the gas, so gas is capped, and the keeper backs off from a call that had no effect.
+While gas costs more than `MAX_GAS_GWEI`, it neither sends nor looks for calls.
 
 The keeper reads its own RPC node instead of Kafka, which splits the projects between an operator's replicas.
 """
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple, Protocol, TypeVar
 
@@ -148,6 +149,9 @@ class Keeper:
         async with watch(stop) as stopping:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
                 head = self._ports.clock.head
+                if await self._is_gas_too_expensive():
+                    self._restart_turns(head)
+                    continue
                 if head - last_sweep >= sweep_blocks:
                     if await self._try_and_log(self._sweep()):
                         last_sweep = last_scan = head
@@ -159,6 +163,21 @@ class Keeper:
                     self._ports.clock.request_head()
         if self._ports.restaking is not None:
             self._ports.restaking.stand_by()
+
+    async def _is_gas_too_expensive(self) -> bool:
+        try:
+            return await self._ports.sender.is_gas_too_expensive()
+        except Retry as error:  # it was too expensive at the last check
+            self._note_failure(error)
+            return True
+
+    def _restart_turns(self, head: BlockNumber) -> None:
+        """Count the wait for our turn from the next block, or all keepers would send at once when gas falls."""
+        since = BlockNumber(head + 1)
+        self._due = dict.fromkeys(self._due, since)
+        self._due_calls = {key: replace(call, since=since) for key, call in self._due_calls.items()}
+        if self._outdated_since is not None:
+            self._outdated_since = since
 
     @property
     def _has_due_calls(self) -> bool:

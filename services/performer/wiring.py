@@ -90,7 +90,9 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
     if settings.keeper_key_file is not None and settings.keeper_key_password is not None:
         key = load_ecdsa_keystore(settings.keeper_key_file, settings.keeper_key_password.reveal())
         keeper = build_keeper(settings, runtime, parts, signer, key)
-        jobs["gas"] = partial(watch_gas, parts.chain, runtime, "keeper", compute_address(key), KEEPER_CALL)
+        jobs["gas"] = partial(
+            watch_gas, parts.chain, runtime, "keeper", compute_address(key), KEEPER_CALL, max_fee=settings.max_fee
+        )
         jobs["keeper"] = lambda: parts.bus.candidate.run(
             "keeper", lambda _term, over: keeper.run(over, sweep_blocks=settings.keeper_sweep_blocks)
         )

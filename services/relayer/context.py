@@ -124,7 +124,7 @@ class Context:
                     current.watch(snapshot := await self.chain.fetch(project_id, head))
                     await step(snapshot)
             except ZarathustraError as error:
-                current.has_failed = True
+                current.note_failure(error)
                 self.runtime.log.warning("Step failed", step=step.__name__, project_id=project_id, error=str(error))
 
         await asyncio.gather(*map(run, projects))

@@ -146,7 +146,7 @@ class Relayer:
             try:
                 await step()
             except Retry as error:
-                current.has_failed = True
+                current.note_failure(error)
                 runtime.log.warning("Step failed", step=name, error=str(error))
             if name in LOCAL_STEPS or name in POLLS_BETWEEN:
                 await pause(runtime.stop, POLLS_BETWEEN.get(name, 1) * rounds.poll_seconds)

@@ -14,8 +14,10 @@ from typing import Final
 from services.relayer.competitions import MAX_CACHED, Competitions, Snapshot
 from services.relayer.database import Database
 from services.relayer.tables.catalog import Tables
+from zarathustra.chain.sending.flights import GasTooExpensive
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Phase
+from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import BlockHash, BlockNumber, ProjectId
 from zarathustra.operator.chain_state.head import MAX_IDLE_SECONDS, BlockClock, compute_idle_pause
@@ -49,12 +51,20 @@ class Round:
     until_time: float = math.inf
     until_block: float = math.inf
     has_failed: bool = False
+    waits_for_gas: bool = False
 
     def watch(self, snapshot: Snapshot) -> None:
         """End the round when a snapshot gets old, or a reorg removes its block."""
         self.snapshots[snapshot.project_id] = snapshot
         self.blocks.add((snapshot.block, snapshot.block_hash))
         self.until_time = min(self.until_time, compute_next_read(snapshot))
+
+    def note_failure(self, error: ZarathustraError) -> None:
+        """Have a failed step tried again soon. One that waits for cheaper gas causes no extra round."""
+        if isinstance(error, GasTooExpensive):
+            self.waits_for_gas = True
+        else:
+            self.has_failed = True
 
     def end_by(self, block: int) -> None:
         self.until_block = min(self.until_block, block)
@@ -101,7 +111,7 @@ class Rounds:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self.poll_seconds):
                     await current.ended.wait()
-            if not self.clock.is_idle and self._has_queue():
+            if not self.clock.is_idle and self._has_sendable_queue():
                 return
 
     async def fetch_recent(self, project_id: ProjectId) -> Snapshot:
@@ -121,9 +131,11 @@ class Rounds:
         delay = compute_idle_pause(self.poll_seconds, MAX_IDLE_SECONDS) if self.clock.is_idle else 0
         if get_time() < self.current.started_at + delay:
             return False
-        return self.current.has_failed or self._has_queue()
+        return self.current.has_failed or self._has_sendable_queue()
 
-    def _has_queue(self) -> bool:
+    def _has_sendable_queue(self) -> bool:
+        if self.current.waits_for_gas:
+            return False
         return bool(self._tables.entries.count_queued() or self._tables.choices.count_queued())
 
     def _has_retry_between(self, start: int, end: int) -> bool:

@@ -20,9 +20,11 @@ from zarathustra.chain.contracts import COIN
 from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_field, parse_quantity
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
+from zarathustra.chain.sending.flights import GasTooExpensive
 from zarathustra.chain.sending.gas_schedule import fetch_gas_schedule
 from zarathustra.chain.sending.pool import AccountView
-from zarathustra.chain.sending.transactions import NO_VALUE, Intent, Sender, Transaction
+from zarathustra.chain.sending.service_sender import ServiceSender
+from zarathustra.chain.sending.transactions import NO_VALUE, Intent, Transaction
 from zarathustra.chain.tokens import TokenContract, build_approval, fetch_token_balance
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import ETH
@@ -87,13 +89,20 @@ class Wallet:
         self.max_price = max_price
         max_fee = Wei(DUTY_PRICE_FACTOR * max_price)
         open_sender = partial(
-            Sender, rpc, key.reveal(), chain_id=chain_id, on_intent=self._charge, poll_s=poll_seconds, max_fee=max_fee
+            ServiceSender,
+            rpc,
+            key.reveal(),
+            chain_id=chain_id,
+            on_intent=self._charge,
+            poll_s=poll_seconds,
+            max_fee=max_fee,
         )
         self._sender = open_sender()
         self.address = self._sender.address
         self._view = AccountView(rpc, self.address)
         self._turns = Turns(open_sender)
         self._sent = runtime.metrics.counter("transactions", "Successful transactions", ["function"])
+        self._refused = runtime.metrics.counter("gas_refusals", "Transactions put off because gas was too expensive")
 
     async def fetch_funds(self) -> Funds:
         balance, fees, schedule = await asyncio.gather(
@@ -197,6 +206,9 @@ class Wallet:
                     receipt = (await sender.send(capped, may_restart=False)).receipt
             except TimeoutError as error:
                 raise Retry(Reason.RPC_TIMEOUT, "the transaction was not mined in time", function=function) from error
+            except GasTooExpensive:
+                self._refused.inc()
+                raise
             except Invalid as error:
                 raise Invalid(error.reason, error.message, **error.details, was_sent=order.nonce is not None) from error
             with suppress(Retry):  # the charge stays too high, which is safe
@@ -213,7 +225,7 @@ class Wallet:
         """Check and record the cost of a signed transaction, before each broadcast and each increase of its fees."""
         order = _ORDER.get()
         if order.purpose.is_registration and intent.fees.max_fee > self.max_price:
-            raise Retry(Reason.GAS_CAP, TOO_EXPENSIVE)
+            raise GasTooExpensive(Reason.GAS_PRICE, TOO_EXPENSIVE)
         order.nonce = intent.nonce
         with suppress(*([] if order.purpose.is_registration else [Retry])):  # a full disk must not cost a prize
             now, gwei = self._runtime.now_ms() // 1000, _to_gwei(intent.gas * intent.fees.max_fee)

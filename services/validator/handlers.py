@@ -19,7 +19,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
-from services.validator.admission import Decisions
+from services.validator.admission import MAX_WAITING, Decisions
 from services.validator.foreign_votes import ForeignVotes
 from services.validator.proofs import ProofChecker
 from zarathustra.bus.records import Delivery, Header, Record
@@ -37,6 +37,7 @@ from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report, has_known_bound, read_evaluation
 from zarathustra.operator.assessment import Assess, Assessment, give_up, is_withheld
 from zarathustra.operator.cancellation import run_while_open
+from zarathustra.operator.chain_state.announced_tasks import OUTAGES
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import TaskUpdates
@@ -53,6 +54,7 @@ from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.evaluator import Priority
 
 PROOF_BLOCKS = 2  # a repeated approval waits this long for its evaluation proof, and then goes without it
+RETRY_BLOCKS = 200  # longer than all retries of a record, with blocks of 6 seconds or more
 
 
 @dataclass(frozen=True)
@@ -105,6 +107,7 @@ class Validator:
         self._ports = ports
         self._unsettled = PerBlockLimiter()
         self._unknown = PerBlockLimiter()  # unknown tasks, each of which costs an RPC read
+        self._unreadable = PerBlockLimiter(MAX_WAITING)  # per RETRY_BLOCKS
         self._decisions = Decisions()
         self._deprioritized = Deprioritized(metrics)
         self._proofs = ProofChecker(metrics)
@@ -229,14 +232,19 @@ class Validator:
         return operators
 
     def _rate_limit_requeued(self, evaluation: Evaluation, error: Retry) -> None:
-        """Rate-limit proposals that are requeued because they are early or their task is unknown.
+        """Rate-limit proposals that are requeued because they are early or their task is unknown or unreadable.
 
-        Raises Invalid if the sender has too many of them.
+        Raises Invalid if there are too many. Retries that cannot succeed would otherwise fill the consumer loop's
+        slots, and keep early proposals waiting for minutes.
         """
         if error.reason is Reason.UNKNOWN_TASK:
             self._unknown.admit(evaluation.performer, evaluation.task_id, self._ports.clock.head)
         if isinstance(error, TooEarly) or error.reason is Reason.UNKNOWN_TASK:
             self._unsettled.admit(evaluation.performer, evaluation, self._ports.clock.head)
+        if not isinstance(error, TooEarly) and error.reason not in OUTAGES:
+            # All performers propose in a new market, so its proposals share one limit.
+            source = error.reason if error.reason is Reason.UNKNOWN_MARKET else evaluation.performer
+            self._unreadable.admit(source, evaluation, BlockNumber(self._ports.clock.head // RETRY_BLOCKS))
 
     async def _find_vote(self, case: Case) -> Decision | None:
         """Return our approval of a proposed result if we have already signed one, possibly before a restart.

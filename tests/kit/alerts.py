@@ -78,6 +78,8 @@ HISTORIES: Mapping[str, History] = {
     "ChainTimeJumped and the clock is back": count("zarathustra_chain_time_lead_seconds", JOB, many="7200-45x90"),
     "Slashed": count("eigen_slashing_status", JOB, many="0x80 1x10", few="0x90"),
     "NotInOperatorSet": count("zarathustra_validator_in_operator_set", 'status="JAILED"', many="0x90"),
+    "UnknownMarket": count("zarathustra_aggregator_unknown_market", 'market="1"', many="_x80 1x10", few="1x20"),
+    "GasAboveCap": count("zarathustra_performer_gas_above_cap", 'role="keeper"', many="1x90", few="0x80 1x10"),
     "OutOfGas": count("zarathustra_aggregator_affordable_tasks", 'role="signing"', many="2x90", few="3x90"),
     "GasLow": count("zarathustra_performer_affordable_tasks", 'role="keeper"', many="9x90", few="10x90"),
     "TasksStall": History({OPEN: "1x90", POSTED: "4x90"}, {OPEN: "1x90", POSTED: "0+1x90"}),

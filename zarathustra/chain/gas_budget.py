@@ -6,7 +6,7 @@ from typing import Final
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.fees import Fees
 from zarathustra.chain.sending.gas_schedule import fetch_gas_schedule
-from zarathustra.chain.sending.pool import BASE_FEE_HEADROOM, AccountView
+from zarathustra.chain.sending.pool import AccountView, compute_base_fee
 from zarathustra.core.gas_costs import GasSchedule, GasUse
 from zarathustra.core.types import ZERO_ADDRESS, Wei
 
@@ -25,8 +25,7 @@ class GasPrices:
     @property
     def price(self) -> Wei:
         """The base fee plus the tip."""
-        tip = self.fees.priority_fee
-        return Wei((self.fees.max_fee - tip) // BASE_FEE_HEADROOM + tip)
+        return Wei(compute_base_fee(self.fees) + self.fees.priority_fee)
 
     def count_affordable(self, balance: int, *uses: GasUse) -> int:
         """Return how often a balance pays for `uses`. Nodes accept a transaction only if its maximum fee is covered."""

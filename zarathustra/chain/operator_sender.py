@@ -9,6 +9,7 @@ from zarathustra.chain.codec import decode, encode
 from zarathustra.chain.contracts import SendingContract, SignedVote
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
+from zarathustra.chain.sending.service_sender import ServiceSender
 from zarathustra.chain.sending.shared import SharedSender
 from zarathustra.chain.sending.transactions import Mined, Sender, Transaction
 from zarathustra.core.errors import Invalid
@@ -32,6 +33,7 @@ from zarathustra.core.types import (
 
 TASK_DEFINITION_ID: Final = 0  # the task type in the AVS interface; this network has only one
 EVALUATION_TYPE: Final = "(bytes32,uint8,address,bytes32,uint8,int64,int64,int64,bytes32)"
+NOTHING_DONE: Final = bytes(32)  # the result of an `advance` or a Holdout call that had nothing to do
 MAX_TOGETHER: Final = 8  # certificates per transaction; 16 cost as much each as 4 do
 
 
@@ -114,7 +116,8 @@ class HoldoutSender:
         """
         if not await self.is_due(call):
             return None
-        mined = await _send_capped(self._sender, self._holdouts[call.market], call.function, *call.arguments)
+        holdout = self._holdouts[call.market]
+        mined = await _send_capped(self._sender, holdout, call.function, *call.arguments, idle_result=NOTHING_DONE)
         return mined.receipt
 
 
@@ -140,6 +143,10 @@ class ChainTaskSender:
     def reverted_gas(self) -> int:
         """The gas that this sender has paid for transactions that reverted."""
         return self._sender.reverted_gas
+
+    async def is_gas_too_expensive(self) -> bool:
+        """Return whether a call has raised GasTooExpensive, and gas still costs more than the cap."""
+        return isinstance(self._sender, ServiceSender) and await self._sender.is_gas_too_expensive()
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         """Post the operators' signed verdict (a certificate) on chain, and return the receipt once it is mined.
@@ -174,7 +181,9 @@ class ChainTaskSender:
         # With an unbounded gate, any owner could make keepers pay the whole cap for each cheap commit.
         cap = KEEPER_CALL if self._deployment.get_release(project_id).has_unbounded_gates else FOREIGN_GAS_CAP
         try:
-            mined = await _send_capped(self._sender, contract, "advance", project_id, max_steps, gas=cap)
+            mined = await _send_capped(
+                self._sender, contract, "advance", project_id, max_steps, gas=cap, idle_result=NOTHING_DONE
+            )
         except Invalid as error:
             if error.reason is not Reason.GAS_CAP or max_steps == 1:
                 raise
@@ -262,7 +271,12 @@ class ChainTaskSender:
 
 
 async def _send_capped(
-    sender: Sender, contract: abi.Contract, function: str, *arguments: object, gas: int | GasUse = FOREIGN_GAS_CAP
+    sender: Sender,
+    contract: abi.Contract,
+    function: str,
+    *arguments: object,
+    gas: int | GasUse = FOREIGN_GAS_CAP,
+    idle_result: bytes | None = None,
 ) -> Mined:
     """Send a call that runs untrusted code, with a gas limit of at most `gas`.
 
@@ -271,7 +285,9 @@ async def _send_capped(
     """
     data = abi.encode_call(contract.abi, function, *arguments)
     try:
-        return await sender.send(Transaction(contract.address, data, least_gas=KEEPER_CALL, max_gas=gas))
+        return await sender.send(
+            Transaction(contract.address, data, least_gas=KEEPER_CALL, max_gas=gas, idle_result=idle_result)
+        )
     except Invalid as error:
         if error.reason is not Reason.REVERTED:
             raise

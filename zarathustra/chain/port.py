@@ -8,6 +8,7 @@ from typing import Protocol
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.contract_releases import NEWEST, Release
+from zarathustra.chain.stored import StoredTask
 from zarathustra.core.digests import seed
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import CertificateIssued, ConflictFound
@@ -175,7 +176,11 @@ class TaskReader(Protocol):
         ...
 
     async def fetch_task(self, task_id: TaskId) -> Task:
-        """Return a task's state at the latest block. Raises Invalid(UNKNOWN_TASK) if it does not exist."""
+        """Return a task's state at the latest block. Raises Invalid(UNKNOWN_TASK | UNKNOWN_MARKET)."""
+        ...
+
+    async def fetch_stored_task(self, task_id: TaskId) -> StoredTask:
+        """Return a task's storage, which needs no logs and no market. Raises Invalid(UNKNOWN_TASK)."""
         ...
 
     async def fetch_operator_set(self, version: SetVersion) -> OperatorSet:
@@ -212,6 +217,10 @@ class TaskSender(Protocol):
     @property
     def reverted_gas(self) -> int:
         """The gas that this sender has paid for transactions that reverted."""
+        ...
+
+    async def is_gas_too_expensive(self) -> bool:
+        """Return whether a call has raised GasTooExpensive, and gas still costs more than the cap."""
         ...
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:

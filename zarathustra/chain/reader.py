@@ -3,7 +3,7 @@
 Related values are read at one block hash, or checked against an on-chain hash, so that a reorg cannot mix two forks.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
@@ -28,6 +28,7 @@ from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskRejected, TaskSubmitted
+from zarathustra.core.project import market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.task import OperatorSet, Task, TaskStatus
@@ -91,8 +92,12 @@ class _RecentSet(NamedTuple):
 class ChainTaskReader:
     """The production `port.TaskReader`: reads tasks and operator sets over JSON-RPC. Safe for concurrent use."""
 
-    def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
+    def __init__(
+        self, rpc: Rpc, deployment: Deployment, *, on_unknown_market: Callable[[int], None] = lambda _market: None
+    ) -> None:
         self._rpc = rpc
+        self._markets = deployment.markets
+        self._on_unknown_market = on_unknown_market
         self._governance = deployment.get_contract(abi.GOVERNANCE)
         self._center = deployment.get_contract(abi.ATTESTATION_CENTER)
         self._concluding = {event.hash for event in self._center.abi.events.values() if event.name in CONCLUDING}
@@ -124,9 +129,13 @@ class ChainTaskReader:
     async def fetch_task(self, task_id: TaskId) -> Task:
         """Return an evaluation task, with the CIDs of its input files.
 
-        Raises Retry(RPC_ERROR) if the node's events do not match the input's hash in contract storage.
+        Raises Retry(RPC_ERROR) if the node's events do not match the input's hash in contract storage, and
+        Invalid(UNKNOWN_MARKET) if the deployment file lacks the task's market.
         """
-        stored = await self._fetch_stored_task(task_id)
+        stored = await self.fetch_stored_task(task_id)
+        if (market := market_of(stored.project_id)) not in self._markets:
+            self._on_unknown_market(market)
+            raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {market}", task_id=task_id.hex())
         fixed = self._inputs.get(stored.input_root)
         if fixed is None:
             fixed = self._inputs[stored.input_root] = await self._fetch_fixed_fields(task_id, stored)
@@ -212,7 +221,8 @@ class ChainTaskReader:
         view = ViewCall(self._center, "parameters")
         return view.parse_struct(await fetch_view(self._rpc, view), CenterParameters)
 
-    async def _fetch_stored_task(self, task_id: TaskId) -> StoredTask:
+    async def fetch_stored_task(self, task_id: TaskId) -> StoredTask:
+        """Return a task's storage, which needs no logs and no market. Raises Invalid(UNKNOWN_TASK)."""
         view = ViewCall(self._center, "getTask", (task_id,))
         stored = view.parse_struct(await fetch_view(self._rpc, view), StoredTask)
         if stored.status is TaskStatus.NONE:

@@ -252,6 +252,11 @@ class Reason(Enum):
         "call needs too much gas",
         "The call needs more gas than a keeper pays: the project's gate or token uses it. Anyone else may send it.",
     )
+    GAS_PRICE = _chain(
+        "gas_price",
+        "gas price above the cap",
+        "Gas costs more than the service may offer, so it sends nothing. Wait, or raise its maximum gas price.",
+    )
     NO_EFFECT = _chain(
         "no_effect",
         "transaction achieved nothing",
@@ -270,6 +275,11 @@ class Reason(Enum):
         "wrong_deployment",
         "contracts differ from the file",
         "The contracts on chain are not those of the deployment file; get the file again from a source that you trust.",
+    )
+    UNKNOWN_MARKET = _chain(
+        "unknown_market",
+        "deployment file lacks the market",
+        "The network has added a market. Get its current deployment or network file, and restart the services with it.",
     )
     UNFIT_CHAIN = _chain(
         "unfit_chain",

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -18,7 +18,8 @@ from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.recent_blocks import RecentBlocks
-from zarathustra.chain.sending.transactions import DEFAULT_MAX_FEE, Intent, Sender
+from zarathustra.chain.sending.service_sender import ServiceSender
+from zarathustra.chain.sending.transactions import DEFAULT_MAX_FEE, Intent
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -65,7 +66,7 @@ class GasSettings:
     """Settings of the services that send transactions."""
 
     max_gas_gwei: float = setting(
-        "highest gas price that a transaction offers; it is not mined while gas costs more",
+        "highest gas price that a transaction offers; nothing is sent while gas costs more",
         default=DEFAULT_MAX_FEE / GWEI,
     )
 
@@ -102,7 +103,7 @@ async def open_chain(settings: OperatorSettings, runtime: Runtime) -> AsyncItera
 def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployment: Deployment) -> OperatorChain:
     """Build an `OperatorChain` on an open RPC client."""
     rpc = RecentBlocks(BatchingRpc(rpc), deployment, runtime.now_ms)
-    reader = ChainTaskReader(rpc, deployment)
+    reader = ChainTaskReader(rpc, deployment, on_unknown_market=_build_market_alarm(runtime))
     watch = HeadWatch(HeadAge(rpc, runtime).fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
     check = partial(fetch_has_events, rpc, deployment) if settings.watches_events else None
     clock = BlockClock(
@@ -118,6 +119,20 @@ def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployme
         deployment=deployment,
         domain=Domain(deployment.chain_id, deployment.attestation_center),
     )
+
+
+def _build_market_alarm(runtime: Runtime) -> Callable[[int], None]:
+    """Build the callback for a task whose market the deployment file lacks. It reports each market once."""
+    unknown = runtime.metrics.gauge(
+        "unknown_market", "1 for a market that has a task, but is not in the deployment file", ["market"]
+    )
+
+    @cache
+    def report(market: int) -> None:
+        unknown.labels(market=str(market)).set(1)
+        runtime.log.error("Deployment file lacks a market", reason=Reason.UNKNOWN_MARKET.code, market=market)
+
+    return report
 
 
 async def follow_chain(chain: OperatorChain, runtime: Runtime) -> None:
@@ -192,7 +207,7 @@ def build_task_sender(
         await lease.confirm()
         runtime.log.info("Transaction signed", sender=intent.sender, nonce=intent.nonce)
 
-    sender = Sender(
+    sender = ServiceSender(
         chain.rpc,
         key.reveal(),
         chain_id=chain.deployment.chain_id,

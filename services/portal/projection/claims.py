@@ -21,7 +21,7 @@ from zarathustra.chain.stored import OperatorRecord, OperatorStatus, StoredProje
 from zarathustra.core.competition import Competition as StoredCompetition
 from zarathustra.core.competition import Phase
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import PROJECTS_OF_MARKET, ProjectStatus, SubmissionStatus
+from zarathustra.core.project import PROJECTS_OF_MARKET, ProjectStatus, SubmissionStatus, market_of
 from zarathustra.core.types import BlockHash, BlockNumber, ProjectId
 
 MAX_SUBMISSIONS: Final = 200  # per comparison; each needs one contract call
@@ -79,7 +79,9 @@ async def take_snapshot(connection: AsyncConnection, deployment: Deployment, aft
     place = tuple_(submissions.c.project_id, submissions.c.index)
     chosen = select(submissions).where(place > after).order_by(submissions.c.project_id, submissions.c.index)
     rows = (await connection.execute(chosen.limit(MAX_SUBMISSIONS))).all()
-    entered = [msgspec.json.decode(row.document, type=Submission) for row in rows]
+    batch = [msgspec.json.decode(row.document, type=Submission) for row in rows]
+    # The indexer may have got the file with a new market first.
+    entered = [one for one in batch if market_of(ProjectId(one.project_id)) in deployment.markets]
     named = {one.project_id for one in entered}
     selected = await connection.execute(select_projects().where(projects.c.project_id.in_(named)))
     published = [read_project(row) for row in selected.mappings()]
@@ -102,7 +104,7 @@ async def take_snapshot(connection: AsyncConnection, deployment: Deployment, aft
             *(claim_submission(deployment, one) for one in entered),
             *(claim_operator(governance, msgspec.json.decode(document, type=Operator)) for document in registered),
         ),
-        last=find_last(entered),
+        last=find_last(batch),
     )
 
 

@@ -4,6 +4,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -38,10 +39,12 @@ from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.governing.administration import admit_market
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.standing import fetch_standing
+from zarathustra.cli.operator.checks import check_markets
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
-from zarathustra.core.events import ChainEvent, SubmissionSettled
+from zarathustra.core.events import ChainEvent, SubmissionSettled, TaskOpened
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
@@ -69,6 +72,16 @@ async def enter(market: TestMarket, client: Client, project_id: ProjectId, verdi
     return (await fetch_progress(client.reader, project_id, index)).submission.outcome
 
 
+async def check_reader_with_the_old_file(rpc: HttpRpc, record: DeploymentRecord) -> None:
+    """Check that the latest task, which is in the new market, is refused with that market's number."""
+    unknown: list[int] = []
+    reader = ChainTaskReader(rpc, record.deployment, on_unknown_market=unknown.append)
+    task_id = [event.fact for event in await read_events(rpc, record) if isinstance(event.fact, TaskOpened)][-1].task_id
+    with pytest.raises(Invalid, match=f"^unknown_market: the deployment file lacks market {NUMBER}"):
+        await reader.fetch_task(task_id)
+    assert (unknown, (await reader.fetch_stored_task(task_id)).project_id) == ([NUMBER], FIRST_OF_NEW)
+
+
 async def test_old_project_ends_in_the_old_market_and_new_one_starts_in_the_new(rpc: HttpRpc) -> None:
     first = await deploy_record(rpc)
     market = open_market(rpc, first)
@@ -85,8 +98,12 @@ async def test_old_project_ends_in_the_old_market_and_new_one_starts_in_the_new(
     center = SendingContract(market.owner, record.get_contract(call.contract))
     await center.send(call.function, *call.arguments)
     await validate_deployment(rpc, record)
+    assert await check_markets(SimpleNamespace(reader=owner.reader)) == f"0, {NUMBER}"
+    with pytest.raises(Invalid, match=f"^unknown_market: the deployment file lacks market {NUMBER}$"):
+        await check_markets(SimpleNamespace(reader=open_account(replace(market, record=first), ACCOUNTS[OWNER]).reader))
 
     new = await publish(market)
+    await check_reader_with_the_old_file(rpc, first)
     assert (old, new) == (1, FIRST_OF_NEW)
     assert [one.project_id for one in await list_projects(owner.reader, limit=9)] == [new, old]
     await top_up(owner, old, pool=Wei(1))

@@ -7,7 +7,7 @@ lose data.
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
 from tests.kit.chain.deployment import DEPLOYMENT
@@ -16,11 +16,12 @@ from tests.kit.derived import derive_bytes
 from tests.kit.scoring.fake_models import Artefacts
 from tests.kit.waiting import let_others_run, until
 from zarathustra.chain.port import Posting, Receipt, SeedHeader
-from zarathustra.chain.stored import StoredProject, WithheldRewardRef
+from zarathustra.chain.sending.flights import GasTooExpensive
+from zarathustra.chain.stored import StoredProject, StoredTask, WithheldRewardRef
 from zarathustra.core.digests import input_hash, seed
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, ConflictFound
-from zarathustra.core.project import ProjectStatus, RewardRule
+from zarathustra.core.project import FIRST_MARKET, ProjectStatus, RewardRule, market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, OperatorSet, Task, TaskStatus, effective_attempt, performer_of
 from zarathustra.core.types import (
@@ -70,6 +71,7 @@ class FakeChain:
         self.moves: set[tuple[int, ProjectId]] = set()  # (block, project) of each submission that was revealed or ended
         self.refused_calls: set[tuple[str, ProjectId]] = set()  # keeper calls that always revert
         self.unreadable: set[TaskId] = set()  # reading these tasks fails, as if the response were malformed
+        self.markets = {FIRST_MARKET}  # in the reader's deployment file
         self.postings: dict[Vote, Posting] = {}
         self.slashed: set[tuple[TaskId, OperatorId]] = set()  # for conflicting votes
         self.head_time_s = 2**40  # far in the future, so that the node does not seem to lag by default
@@ -177,7 +179,16 @@ class FakeChain:
             raise Retry(Reason.RPC_ERROR, "read task")
         if task_id not in self._tasks:
             raise Invalid(Reason.UNKNOWN_TASK, "read task", task_id=task_id.hex())
+        if market_of(self._tasks[task_id].project_id) not in self.markets:
+            raise Invalid(Reason.UNKNOWN_MARKET, "read task")
         return self._tasks[task_id]
+
+    async def fetch_stored_task(self, task_id: TaskId) -> StoredTask:
+        self._check_reachable()
+        if (task := self._tasks.get(task_id)) is None:
+            raise Invalid(Reason.UNKNOWN_TASK, "read task", task_id=task_id.hex())
+        shared = {one.name: getattr(task, one.name) for one in fields(StoredTask) if hasattr(task, one.name)}
+        return StoredTask(**shared, attempt_offset=task.attempt_start - task.seed_block, settlement=0)
 
     async def fetch_set_versions(self, task_ids: Sequence[TaskId]) -> list[SetVersion]:
         self._check_reachable()
@@ -340,8 +351,13 @@ class FakeSender:
     reverted_gas: int = 0
 
     is_reachable: bool = True
+    is_above_cap: bool = False  # whether gas is too expensive to post, prove or advance
+    gas_refusals: int = 0
     refusal: Invalid | None = None  # raised by `submit_certificate` and `prove_conflict`
     mined: Callable[[], Awaitable[object]] = _at_once  # awaited before `advance` takes effect
+
+    async def is_gas_too_expensive(self) -> bool:
+        return self.is_above_cap and self.gas_refusals > 0
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         """See `port.TaskSender`; the certificate is not verified."""
@@ -351,6 +367,7 @@ class FakeSender:
         task_id = certificate.proposal.evaluation.task_id
         if self.chain.get_task(task_id).status is not TaskStatus.OPEN:
             raise Invalid(Reason.REVERTED, "submitTask", error="TaskNotOpen")
+        self._check_gas()
         if certificate.approved:
             self.chain.close_task(task_id)
         else:
@@ -367,6 +384,7 @@ class FakeSender:
         case = (found.first.evaluation.task_id, found.operator)
         if case in self.chain.slashed:
             return None
+        self._check_gas()
         self.chain.slashed.add(case)
         self.proven.append(found)
         self.proofs.append((slot, header))
@@ -377,6 +395,7 @@ class FakeSender:
         pending = self.chain.pending_steps.get(project_id, 0)
         if pending == 0:
             return None
+        self._check_gas()
         await self.mined()
         self.chain.pending_steps[project_id] = max(0, pending - max_steps)
         self.advanced.append(project_id)
@@ -439,6 +458,11 @@ class FakeSender:
         self.chain.seal(OperatorSet(SetVersion(self.chain.operators.version + 1), self.chain.coming))
         self.seals += 1
         return NO_TRANSACTION
+
+    def _check_gas(self) -> None:
+        if self.is_above_cap:
+            self.gas_refusals += 1
+            raise GasTooExpensive(Reason.GAS_PRICE, "send")
 
     def _check_call(self, call: str, project_id: ProjectId) -> None:
         self._check_reachable()

@@ -20,7 +20,7 @@ class Transaction:
 
     `least_gas` is a minimum gas limit, for calls whose cost can grow between the estimate and inclusion in a block.
     `max_gas` is a maximum, for calls that run untrusted code: if the estimate exceeds it, sending raises
-    Invalid(GAS_CAP).
+    Invalid(GAS_CAP). `idle_result` is the return data of a call that succeeds although it has nothing to do.
     """
 
     to: Address | None
@@ -28,6 +28,7 @@ class Transaction:
     value: Wei = NO_VALUE
     least_gas: int | GasUse = 0
     max_gas: int | GasUse | None = None
+    idle_result: bytes | None = None
 
 
 @dataclass(frozen=True)
@@ -64,6 +65,10 @@ class Sent:
 
 class SentElsewhere(Retry):
     """Another process has already sent this payment with a different nonce. Wait for that transaction instead."""
+
+
+class GasTooExpensive(Retry):
+    """Gas costs more than a service may offer. Try again when the price has fallen."""
 
 
 class Journal(Protocol):

@@ -72,6 +72,10 @@ class AccountView:
         """Return the account's ETH balance at the latest block."""
         return Wei(await self._rpc.w3.eth.get_balance(self._address, LATEST))
 
+    async def fetch_base_fee(self) -> Wei:
+        """Return the base fee of the latest block."""
+        return Wei(await self._rpc.call("eth_getBlockByNumber", LATEST, False, parse=_parse_base_fee))
+
     async def fetch_fees(self) -> Fees:
         """Return EIP-1559 fees that should get a transaction mined soon.
 
@@ -109,6 +113,16 @@ class AccountView:
         except Refused:
             return None
         return found
+
+
+def compute_base_fee(market: Fees) -> Wei:
+    """Return the base fee from which `AccountView.fetch_fees` derived these fees."""
+    return Wei((market.max_fee - market.priority_fee) // BASE_FEE_HEADROOM)
+
+
+def is_above_cap(base_fee: Wei, cap: Wei) -> bool:
+    """Return whether a transaction that offers `cap` cannot be mined at this base fee."""
+    return base_fee + LEAST_TIP > cap
 
 
 def parse_receipt(answer: Any) -> FoundReceipt | None:

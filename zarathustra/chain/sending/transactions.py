@@ -23,6 +23,7 @@ from zarathustra.chain.sending.fees import Fees
 from zarathustra.chain.sending.flights import (
     NO_VALUE,
     Flight,
+    GasTooExpensive,
     Intent,
     Journal,
     Mined,
@@ -244,10 +245,14 @@ class Sender:
                 self.simulate(transaction), self._estimate_gas(transaction), self._view.fetch_fees()
             )
             try:
-                flight = Flight(transaction, NO_NONCE, gas, fees.capped(self._max_fee), journal=journal)
+                flight = Flight(transaction, NO_NONCE, gas, self._choose_fees(fees), journal=journal)
                 return await self._launch(flight)
             except _MempoolLimit:
                 await self._wait_for_any_pending()  # outside the lock, which pending transactions may need
+
+    def _choose_fees(self, market: Fees, replaced: Fees | None = None) -> Fees:
+        """Return the fees for a new transaction, or for one that replaces an offer."""
+        return (market if replaced is None else replaced.bumped().raised_to(market)).capped(self._max_fee)
 
     async def _wait_for_any_pending(self) -> None:
         """Wait until one of this sender's pending transactions is mined or abandoned."""
@@ -384,6 +389,8 @@ class Sender:
         while True:
             try:
                 mined = await self._check_progress(flight)
+            except GasTooExpensive:
+                raise
             except Retry:
                 mined = None
             if mined is not None:
@@ -444,8 +451,7 @@ class Sender:
     async def _send_again(self, flight: Flight) -> None:
         """Rebroadcast with higher fees. At the fee cap, resend it unchanged in case the mempool dropped it."""
         if flight.fees.max_fee < self._max_fee:
-            fees = await self._view.fetch_fees()
-            flight.fees = flight.fees.bumped().raised_to(fees).capped(self._max_fee)
+            flight.fees = self._choose_fees(await self._view.fetch_fees(), flight.fees)
             with suppress(Invalid, Refused):  # after a fork, the old limit may be too low even to be included
                 flight.gas = max(flight.gas, await self._estimate_gas(flight.transaction))
         await self._broadcast(flight)

@@ -99,6 +99,12 @@ async def check_nodes(setup: Setup) -> str:
     return f"chain {setup.network.record.chain_id}, at block {', '.join(heads)}"
 
 
+async def check_markets(setup: Setup) -> str:
+    if missing := await setup.reader.market.fetch_unlisted_markets():
+        raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {', '.join(map(str, missing))}")
+    return ", ".join(map(str, setup.reader.deployment.markets))
+
+
 async def check_clock(setup: Setup) -> str:
     """Check that the local clock is not behind the newest block's timestamp."""
     ahead = (await fetch_head(setup.reader.rpc)).timestamp_s - time.time()
@@ -165,7 +171,7 @@ async def check_backlog(setup: Setup) -> str:
     reader = setup.reader.tasks
     if not (tasks := await reader.fetch_open_tasks()):
         return "no open task"
-    waited = await reader.fetch_block_number() - (await reader.fetch_task(tasks[0])).seed_block
+    waited = await reader.fetch_block_number() - (await reader.fetch_stored_task(tasks[0])).seed_block
     return f"{len(tasks)} open; the oldest task has waited {max(0, waited)} blocks"
 
 
@@ -306,6 +312,7 @@ async def check_disk(setup: Setup) -> str:
 CHECKS: Final = (
     Check("keys", check_keys, "Restore the folder from a backup. Its files need mode 600 and the same password."),
     Check("nodes", check_nodes, "Wait until the node has caught up, or correct rpc_urls in the network file."),
+    Check("markets", check_markets, "Get the network's current file, and restart every service with it."),
     Check("clock", check_clock, "Synchronize the clock, for example with chrony."),
     Check("registration", check_registration, "Run `zarathustra operator register`, or `unjail` if it is jailed."),
     Check("stake", check_stake, "Run `zarathustra operator top-up`."),

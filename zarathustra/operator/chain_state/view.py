@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, Final, TypeVar
 
 from zarathustra.chain.port import TaskReader
+from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -80,6 +81,10 @@ class ChainView:
             if self._clock.head < task.deadline:
                 await self._clock.wake()
         return task
+
+    async def fetch_stored_task(self, task_id: TaskId) -> StoredTask:
+        """Return a task's storage, which needs no logs and no market. Raises Invalid(UNKNOWN_TASK) or Retry."""
+        return await self._read_once_per_block(("stored", task_id), lambda: self._reader.fetch_stored_task(task_id))
 
     async def fetch_operators(self, version: SetVersion) -> OperatorSet:
         """Return one version of the operator set. Raises Retry if the node does not have that version yet."""
@@ -191,5 +196,5 @@ def _is_outdated(known: _FollowedTask, head: BlockNumber) -> bool:
 
 
 def _is_cacheable(error: BaseException | None) -> bool:
-    """Return whether a read's outcome can be cached: a success, or the node saying that the task is unknown."""
-    return error is None or (isinstance(error, Retry) and error.reason is Reason.UNKNOWN_TASK)
+    """Return whether a read's outcome can be cached: a success, or that the task or its market is unknown."""
+    return error is None or (isinstance(error, Retry) and error.reason in (Reason.UNKNOWN_TASK, Reason.UNKNOWN_MARKET))

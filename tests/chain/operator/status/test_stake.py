@@ -75,8 +75,9 @@ async def test_gas_metric_counts_the_tasks_whose_maximum_fee_is_covered(market: 
     await market.rpc.call("anvil_setBalance", account, hex(1_000 * (prices.fees.max_fee + 4 * prices.price) - 1))
     clock = BlockClock(market.tasks.fetch_block_number, poll_seconds=1)
     chain = OperatorChain(market.rpc, market.tasks, clock, market.deployment, market.domain)
-    watching = asyncio.create_task(watch_gas(chain, runtime, "signing", OPERATOR, GasUse(1_000)))
+    watching = asyncio.create_task(watch_gas(chain, runtime, "signing", OPERATOR, GasUse(1_000), max_fee=1))
     await until(lambda: count(runtime.metrics, "affordable_tasks", role="signing", account=account) == 4)
+    assert count(runtime.metrics, "gas_above_cap", role="signing") == 1
     runtime.stop.set()
     await within(watching)
 

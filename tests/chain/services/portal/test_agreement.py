@@ -2,10 +2,11 @@
 
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import msgspec
+import pytest
 import pytest_asyncio
 from sqlalchemy import delete, update
 
@@ -17,6 +18,10 @@ from tests.kit.chain.market import IMPROVED, WORSE, TestMarket, Verdict, make_pa
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.site import Site
 from tests.kit.waiting import until
+from zarathustra.chain import abi
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.deployments.deploy import deploy_market
+from zarathustra.chain.governing.administration import admit_market
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Retry
 from zarathustra.runtime.lifecycle import Runtime
@@ -101,3 +106,23 @@ async def test_mismatch_between_portal_and_chain_is_reported_until_fixed(place: 
         await connection.execute(submissions.insert(), [dict(row) for row in rows])
     await place.agree()
     assert not place.agreement.differences
+
+
+@pytest.mark.parametrize("has_indexer_the_file", [True, False])
+async def test_market_that_the_deployment_file_lacks_stops_neither_projection_nor_comparison(
+    rpc: HttpRpc, market: TestMarket, tmp_path: Path, has_indexer_the_file: bool
+) -> None:
+    both = replace(market, record=await deploy_market(market.owner, rpc, market.record, 1))
+    call = admit_market(1, both.record.markets[0].addresses[abi.AVS_LOGIC])
+    await SendingContract(market.owner, both.record.get_contract(call.contract)).send(call.function, *call.arguments)
+    for one in (both, market):
+        await one.owner_market.create_project(make_params())
+        await both.certify(Verdict())
+    indexed = (both if has_indexer_the_file else market).deployment
+    async with (
+        open_live_site(tmp_path, rpc, indexed, MemoryStore()) as site,
+        open_database(f"sqlite:///{tmp_path}/portal.sqlite") as database,
+    ):
+        agreement = Agreement(database, market.deployment, rpc, Runtime("portal"))
+        await Place(rpc, market, site, database, agreement).agree()
+        assert not agreement.differences

@@ -7,6 +7,7 @@ from services.relayer.policy import Purpose
 from tests.kit.chain.competition import BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest
 from tests.kit.chain.gas import AMSTERDAM
 from tests.kit.chain.market import ETHER
+from tests.kit.metrics import count
 from tests.kit.relayer import (
     FUNDS,
     RELAYER,
@@ -35,8 +36,8 @@ async def set_balance(contest: Contest, amount: int) -> None:
     await contest.market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(amount))
 
 
-async def make_gas_expensive(contest: Contest) -> None:
-    await contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(100 * 10**9))
+async def make_gas_expensive(contest: Contest, gwei: int = 100) -> None:
+    await contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(gwei * 10**9))
     await contest.market.rpc.call("evm_mine")
 
 
@@ -186,3 +187,22 @@ async def test_competitions_in_one_round_do_not_spend_the_same_ether(prepared):
         await set_balance(prepared, 2 * (BOND + RESERVE) + 13 * ETHER // 1_000)  # the limit of one registration
         await running.relayer.registrations.step()
         assert await prepared.market.rpc.w3.eth.get_transaction_count(RELAYER) == 1
+
+
+async def test_claim_is_not_sent_above_the_gas_cap_and_causes_no_extra_rounds(prepared):
+    contest = await prepared.publish(PRIZE_TERMS)
+    async with run_relayer(contest, max_gas_price="20 gwei") as running:  # claims may pay five times that
+        [entrant] = await register_all(running, contest, [BEST])
+        await release_with_real_check(contest)
+        await entrant.leave_model()
+        await make_gas_expensive(contest, 200)
+        await running.work()
+        context = running.relayer.context
+        assert await contest.market.rpc.call("txpool_status") == {"pending": "0x0", "queued": "0x0"}
+        assert "gas price above the cap" in (await entrant.fetch_entry()).detail
+        assert count(context.runtime.metrics, "gas_refusals_total") == 1
+        assert (context.rounds.current.waits_for_gas, context.rounds.current.has_failed) == (True, False)
+
+        await make_gas_expensive(contest, 90)
+        await running.work()
+        assert (await entrant.fetch_entry()).state is EntryState.CLAIMED

@@ -177,3 +177,17 @@ async def test_conflict_for_a_reorged_task_is_rejected(scene: Scene) -> None:
     scene.driver.chain.remove_task(TASK.task_id)
     with pytest.raises(Invalid, match=r"^unknown_task:"):
         await scene.file()
+
+
+async def test_proof_waits_without_further_tries_until_gas_is_below_the_cap(scene: Scene) -> None:
+    scene.sender.is_above_cap = True
+    filing = asyncio.create_task(scene.file())
+    await until(lambda: scene.sender.gas_refusals == 1)
+    reads = scene.driver.chain.task_reads
+    await scene.driver.mine(3 * TAKEOVER_BLOCKS)
+    assert (scene.sender.gas_refusals, scene.driver.chain.task_reads) == (1, reads)
+
+    scene.sender.is_above_cap = False
+    await scene.driver.mine(3 * TURN_BLOCKS)
+    await filing
+    assert scene.sender.proven == [FOUND]

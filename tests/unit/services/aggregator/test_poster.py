@@ -326,3 +326,21 @@ async def test_second_operator_in_line_gives_the_first_takeover_time_to_be_mined
     await driver.mine_to(OUR_TURN + TAKEOVER_BLOCKS + (1 if is_settled else TAKEOVER_BLOCKS // 2))
     await posting
     assert sender.posted == ([] if is_settled else [CERTIFICATE])
+
+
+@pytest.mark.parametrize("does_gas_fall", [True, False], ids=["gas falls", "another operator posts"])
+async def test_certificate_waits_without_further_tries_while_gas_is_above_the_cap(
+    poster: Poster, sender: FakeSender, driver: ChainDriver, does_gas_fall: bool
+) -> None:
+    sender.is_above_cap = True
+    posting = asyncio.create_task(post(poster))
+    await until(lambda: sender.gas_refusals == 1)
+    await driver.mine(3 * TAKEOVER_BLOCKS)
+    assert (posting.done(), sender.gas_refusals) == (False, 1)
+
+    if does_gas_fall:
+        sender.is_above_cap = False
+    else:
+        driver.chain.close_task(TASK.task_id)
+    await driver.mine(3 * TURN_BLOCKS if does_gas_fall else 1)
+    assert len(await posting) == len(sender.posted) == int(does_gas_fall)

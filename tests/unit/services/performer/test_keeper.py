@@ -627,3 +627,19 @@ def test_idle_keeper_reads_the_events_that_came_while_it_was_busy() -> None:
 
     simulate(play())
     assert scanned[1] - scanned[0] <= 2 * IDLE_BLOCKS
+
+
+async def test_keeper_rests_above_the_gas_cap_and_waits_for_its_turn_afterwards(scene: Scene) -> None:
+    scene.chain.project_count, scene.chain.pending_steps[PROJECT] = 1, 1
+    site = await scene.start(scene.list_by_rank()[2])
+    site.sender.is_above_cap = True
+    await scene.driver.mine(5)
+    reads = scene.chain.project_reads
+    await scene.driver.mine(3 * TURN_BLOCKS)  # several sweeps, and a whole rotation
+    assert (site.sender.gas_refusals, scene.chain.project_reads) == (1, reads)
+
+    site.sender.is_above_cap = False
+    await scene.driver.mine()
+    assert site.sender.advanced == []
+    await scene.driver.mine(2)
+    assert site.sender.advanced == [PROJECT]

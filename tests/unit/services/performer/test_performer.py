@@ -10,7 +10,7 @@ import pytest
 
 from services.performer.handlers import Performer, Ports
 from services.performer.pins import RELEASE_BLOCKS, release_pins
-from services.performer.places import MAX_FOLLOWED_OF_OWNER, Places
+from services.performer.places import MAX_FOLLOWED_OF_OWNER, MAX_NEW_TASKS, Places
 from tests.kit.bus.records import RecordingProducer, deliver
 from tests.kit.chain.deployment import DOMAIN
 from tests.kit.chain.fake import ChainDriver, FakeChain, build_stored_project, open_task, running_clock
@@ -29,6 +29,7 @@ from zarathustra.core.events import ChainEvent, Fact, ProjectClosed, Retracted, 
 from zarathustra.core.fees import FeeFloors
 from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code
+from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus, attempt_begin, attempt_end
 from zarathustra.core.types import (
@@ -761,6 +762,16 @@ async def test_unreadable_task_does_not_block_the_others(scene: Scene) -> None:
     scene.start(site.performer.sweep(asyncio.Event(), every_seconds=0))
     await until(lambda: tasks[1].task_id in {record.key for record in site.producer.records})
     assert count(site.metrics, "failures_total", reason="rpc_error") > 0
+
+
+async def test_tasks_of_an_unknown_market_are_not_retried_and_hide_no_older_task(scene: Scene) -> None:
+    old, site = await scene.open_attempt()
+    for number in range(MAX_NEW_TASKS):
+        new = replace(old, task_id=TaskId(number.to_bytes(32, "big")), project_id=ProjectId(PROJECTS_OF_MARKET + 1))
+        scene.chain.put_task(new)
+    assert await site.performer.on_chain_event(deliver(event_of(opening_of(new)))) == ()
+    scene.start(site.performer.sweep(asyncio.Event(), every_seconds=0))
+    await until(lambda: len(site.producer.records) == 1)
 
 
 async def test_stopped_sweep_waits_for_everything_it_started(scene: Scene) -> None:

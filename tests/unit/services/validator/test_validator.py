@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from services.validator.admission import MAX_WAITING
 from services.validator.handlers import PROOF_BLOCKS
 from tests.kit.bus.records import deliver
 from tests.kit.chain.deployment import DOMAIN
@@ -27,6 +28,7 @@ from zarathustra.core.digests import evaluation_hash, report_hash, vote_digest
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Code
+from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus, attempt_begin, attempt_end
 from zarathustra.core.types import Attempt, Cid, EcdsaSignature, Evaluation, TaskId, Topic
@@ -363,6 +365,18 @@ async def put_back_many(scene: Scene, site: Site, task: Task, *, attempt: int = 
 async def test_excess_early_proposals_from_the_next_performer_are_refused(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     assert await put_back_many(scene, site, task, attempt=1) is Reason.TOO_MANY_RECORDS
+
+
+async def test_proposals_of_an_unknown_market_take_only_a_share_of_the_retries(scene: Scene) -> None:
+    task, site = await scene.open_task(), scene.open_site()
+    evaluation, report = await scene.evaluate(task)
+    scene.chain.put_task(replace(task, project_id=PROJECTS_OF_MARKET + 1))
+    reasons = []
+    for number in (*range(MAX_WAITING + 1), 0):
+        with pytest.raises((Retry, Invalid)) as caught:
+            await site.validator.on_evaluation(deliver(seal(replace(evaluation, gain_lower_bound=number), report)))
+        reasons.append(caught.value.reason)
+    assert reasons == [*[Reason.UNKNOWN_MARKET] * MAX_WAITING, Reason.TOO_MANY_RECORDS, Reason.UNKNOWN_MARKET]
 
 
 async def test_rpc_outage_does_not_count_against_a_senders_rate_limit(scene: Scene, task: Task, site: Site) -> None:

@@ -44,6 +44,14 @@ groups:
           summary: "{{ $labels.instance }} gets no new tasks; its operator is {{ $labels.status }}"
           runbook: docs/guides/runbooks.md#notinoperatorset
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#notinoperatorset{{ end }}"
+      - alert: UnknownMarket
+        expr: max by (namespace, site, market) ({__name__=~"zarathustra_.+_unknown_market"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the deployment file lacks market {{ $labels.market }}, whose tasks this site cannot serve"
+          runbook: docs/guides/runbooks.md#unknownmarket
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#unknownmarket{{ end }}"
       - alert: OutOfGas
         expr: min by (namespace, site, role, account) ({__name__=~"zarathustra_.+_affordable_tasks"}) < 3
         for: 5m
@@ -60,6 +68,14 @@ groups:
           summary: "the {{ $labels.role }} account {{ $labels.account }} has gas for {{ $value }} tasks"
           runbook: docs/guides/runbooks.md#gaslow
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gaslow{{ end }}"
+      - alert: GasAboveCap
+        expr: max by (namespace, site, role) ({__name__=~"zarathustra_.+_gas_above_cap"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.role }} account sends nothing, because gas costs more than MAX_GAS_GWEI"
+          runbook: docs/guides/runbooks.md#gasabovecap
+          runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gasabovecap{{ end }}"
       - alert: GasExceedsFee
         expr: increase(zarathustra_performer_fee_warnings_total[1h]) > 0
         for: 1m

@@ -33,6 +33,7 @@ x-own: &own # our containers: no privileges, and read-only except for /tmp and v
 
 x-public: &public ./public:/run/public:ro,z # z: lets containers read it under SELinux
 x-private: &private ./private:/run/private:ro,z
+x-shared: &shared {path: shared.env, required: false} # for all services that connect to other servers
 x-topics: &topics {topics: {condition: service_completed_successfully}}
 
 x-chain: &chain
@@ -60,7 +61,7 @@ services:
     <<: *own
     depends_on: *topics
     command: [services.portal]
-    env_file: [portal.env]
+    env_file: [*shared, portal.env]
     environment:
       <<: *chain
       KAFKA_BOOTSTRAP_SERVERS: broker:9092
@@ -78,6 +79,7 @@ services:
     <<: *own
     depends_on: *topics
     command: [services.indexer]
+    env_file: [*shared]
     environment: {<<: *chain, KAFKA_BOOTSTRAP_SERVERS: "broker:9092"}
     volumes: [*public, *private]
 
@@ -85,6 +87,7 @@ services:
     <<: *own
     depends_on: *topics
     command: [services.gateway]
+    env_file: [*shared]
     environment:
       <<: *chain
       MIRROR: "true"
@@ -138,7 +141,7 @@ services:
     <<: *own
     depends_on: [relayer-evaluator]
     command: [services.relayer]
-    env_file: [relayer.env]
+    env_file: [*shared, relayer.env]
     environment:
       <<: *chain
       RELAYER_KEY_FILE: /run/relayer/key.json
@@ -162,6 +165,7 @@ services:
     image: prom/prometheus:v3.9.1
     restart: unless-stopped
     logging: *logs
+    environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-}"}
     networks: [default, web, scoring]
     ports: ["${PROMETHEUS_PORT:-127.0.0.1:9091}:9090"]
     volumes:

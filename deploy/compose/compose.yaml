@@ -474,6 +474,7 @@ services:
     image: prom/prometheus:v3.9.1
     restart: unless-stopped
     logging: *logs
+    environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-}"}
     networks: [default, scoring, relayer-scoring]
     ports: ["${PROMETHEUS_PORT:-127.0.0.1:9090}:9090"]
     volumes:

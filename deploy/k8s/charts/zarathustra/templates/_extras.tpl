@@ -82,7 +82,7 @@ serviceAccountName: {{ . | quote }}
     {{- $setting := trimPrefix "ZARATHUSTRA_" .name }}
     {{- if or (hasKey $workload.settings $setting) (hasKey $workload.settings (trimSuffix "_FILE" $setting)) }}
       - {{ $workload.name }} has {{ .name }} in extraEnv, but already gets that setting: change it in settings
-    {{- else if eq $setting "ALLOW_NO_LANDLOCK" }}
+    {{- else if hasSuffix "_LANDLOCK" $setting }}
       - {{ $workload.name }} has {{ .name }} in extraEnv, which is for development only
     {{- end }}
   {{- end }}

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from zarathustra.chain.calls import LATEST, build_header_call, parse_header
 from zarathustra.chain.events.activity import list_addresses
-from zarathustra.chain.events.blooms import may_contain_any
+from zarathustra.chain.events.blooms import may_contain_any, parse_bloom
 from zarathustra.chain.events.logs import SHORTEST_CUT, Log, LogFilter, parse_log
 from zarathustra.chain.nodes.answers import Parse, keep
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data
@@ -170,7 +170,7 @@ class RecentBlocks(Rpc):
 
 def _parse_block(response: Any) -> _Block:
     header = parse_header(response)
-    bloom = int.from_bytes(parse_data(response.get("logsBloom") or "0x"), "big")
+    bloom = parse_bloom(response) or 0
     # A chain that does not fill its bloom filters must not seem to have no logs.
     is_doubtful = not bloom and response.get("transactions") != []
     return _Block(header, response, FULL_BLOOM if is_doubtful else bloom)

@@ -253,3 +253,12 @@ async def test_empty_slots_and_idle_polls_do_not_delay_the_next_poll(scene: Scen
     await asyncio.sleep(9)
     await scene.cache.poll_head()
     assert scene.cache.get_slot_wait() == pytest.approx(SLOT_SECONDS + ARRIVAL_SECONDS - 9, abs=0.01)
+
+
+@on_full_cache
+async def test_bloom_filter_of_another_length_hides_no_log(scene: Scene) -> None:
+    await asyncio.sleep(SLOT_SECONDS)
+    scene.node.mine([OPENED])
+    scene.node.blocks[-1]["logsBloom"] = "0x01"
+    scene.head = (await scene.cache.poll_head()).number
+    assert len(await scene.read(OPENED)) == 1

@@ -4,11 +4,13 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+import pytest
 import torch
 from torch import Tensor, nn
 
 import zarathustra
 from zarathustra.sdk.competitions.creating.drafts import Draft
+from zarathustra.sdk.module_competitions import hosting, rows
 
 FEATURES, CLASSES = 6, 3
 
@@ -34,6 +36,12 @@ class Classifier(nn.Module):
 
 def cross_entropy(logits: Tensor, label: Tensor) -> Tensor:
     return nn.functional.cross_entropy(logits, label, reduction="none")
+
+
+def limit_part_rows(monkeypatch: pytest.MonkeyPatch, count: int) -> None:
+    """Let the published sample and each hosted file have only so many rows, so that tiny data sets get hosted."""
+    for module in (rows, hosting):
+        monkeypatch.setattr(module, "MAX_PART_ROWS", count)
 
 
 def create(folder: Path, **changes: Any) -> Draft:

@@ -5,8 +5,10 @@ Unsupported dtypes are cast if that changes no value.
 """
 
 from collections.abc import Mapping
+from mmap import ACCESS_READ, mmap
+from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,7 +16,7 @@ from safetensors.numpy import save
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.reading import describe_content
+from zarathustra.files.reading import describe_content, read_file
 from zarathustra.formats.tensor_file import LENGTH_BYTES, find_shapes, read_tensors
 
 PARAMETERS: Final = (np.dtype(np.float32),)
@@ -22,6 +24,7 @@ DATA: Final = tuple(map(np.dtype, (np.float32, np.float16, np.uint8, np.int64)))
 # Operators read these too. Other data sets are widened, because a Python evaluator's arithmetic depends on the type.
 COMPACT_DATA: Final = (*DATA, np.dtype(np.uint16), np.dtype(np.int32))
 EVALUATOR_9_DATA: Final = (*COMPACT_DATA, np.dtype(np.int16))
+MAX_UNMAPPED_BYTES: Final = 1 << 30
 ADVICE: Final = "`zarathustra project init --data` makes one from a table"
 _UPPER_HALF: Final = np.dtype([("upper_half", "<u2")])  # bfloat16, which NumPy lacks, is the upper half of a float32
 DTYPES: Final = MappingProxyType(
@@ -51,6 +54,16 @@ def decode_arrays(content: bytes) -> dict[str, NDArray[Any]]:
     }
 
 
+def map_array_file(path: Path) -> dict[str, NDArray[Any]]:
+    """Return the arrays of a safetensors file as a memory map, which is closed with the last one. Raises Invalid."""
+    try:
+        with path.open("rb") as file:
+            content = cast("bytes", mmap(file.fileno(), 0, access=ACCESS_READ))
+    except (OSError, ValueError):  # it is missing or empty, or its file system cannot map it
+        content = read_file(path, max_bytes=MAX_UNMAPPED_BYTES)
+    return decode_arrays(content)
+
+
 def _bfloat16_to_float32(values: NDArray[Any]) -> NDArray[np.float32]:
     return (values["upper_half"].astype("<u4") << 16).view(np.float32)
 
@@ -70,7 +83,7 @@ def encode_data_set(arrays: Mapping[str, Any]) -> bytes:
         raise Invalid(Reason.BAD_DATA, error.message, **error.details) from error
 
 
-def normalise_data_set(content: bytes, *, is_compact: bool = False) -> bytes:
+def normalise_data_set(content: bytes, *, is_compact: bool = False, allows_int16: bool = False) -> bytes:
     """Cast a data set file to the dtypes that operators accept. A file that has them is returned unchanged.
 
     Raises Invalid(BAD_DATA) if the file is not safetensors, and Invalid if an array cannot be cast without loss.
@@ -78,7 +91,8 @@ def normalise_data_set(content: bytes, *, is_compact: bool = False) -> bytes:
     if not is_safetensors(content):
         raise Invalid(Reason.BAD_DATA, f"found {describe_content(content)}, expected a safetensors file; {ADVICE}")
     arrays = decode_arrays(content)
-    kept = COMPACT_DATA if is_compact else DATA
+    compact = EVALUATOR_9_DATA if allows_int16 else COMPACT_DATA
+    kept = compact if is_compact else DATA
     return content if all(values.dtype in kept for values in arrays.values()) else encode_data_set(arrays)
 
 
@@ -106,9 +120,9 @@ def _cast_losslessly(name: str, values: NDArray[Any], dtypes: tuple[np.dtype[Any
         return np.asarray(values, values.dtype.newbyteorder("="), order="C")
     for dtype in dtypes if values.dtype.kind == "f" else dtypes[::-1]:
         with np.errstate(over="ignore", invalid="ignore"):
-            cast = np.asarray(values, dtype, order="C")
-            if np.array_equal(cast.astype(values.dtype), values, equal_nan=values.dtype.kind == "f"):
-                return cast
+            converted = np.asarray(values, dtype, order="C")
+            if np.array_equal(converted.astype(values.dtype), values, equal_nan=values.dtype.kind == "f"):
+                return converted
     raise Invalid(
         Reason.BAD_SHAPE,
         f"values would be rounded; if that is fine, save array.astype('{dtypes[0]}'), or tensor.float()",

@@ -42,7 +42,7 @@ def read_parameters(path: Path) -> bytes:
     return encode_model(path)
 
 
-def read_data_set(path: Path, *, is_compact: bool = False) -> bytes:
+def read_data_set(path: Path, *, is_compact: bool = False, allows_int16: bool = False) -> bytes:
     """Read a safetensors data set, and cast it to the dtypes that operators accept.
 
     Raises Invalid if the file is unreadable, too large or malformed, or cannot be cast without loss.
@@ -51,19 +51,26 @@ def read_data_set(path: Path, *, is_compact: bool = False) -> bytes:
 
     content = read_file(path, max_bytes=MAX_DATA_BYTES)
     try:
-        return normalise_data_set(content, is_compact=is_compact)
+        return normalise_data_set(content, is_compact=is_compact, allows_int16=allows_int16)
     except Invalid as error:
         raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
 
 
 def write_file(path: Path, content: bytes) -> Path:
     """Write a file atomically, and create its folder if needed. Raises Invalid(UNREADABLE)."""
-    try:
+    with translate_write_error(path):
         path.parent.mkdir(parents=True, exist_ok=True)
         replace_file(path, content, mode=SHARED)
+    return path
+
+
+@contextmanager
+def translate_write_error(path: Path) -> Iterator[None]:
+    """Raise Invalid(UNREADABLE) for an OSError, such as that of a full disk."""
+    try:
+        yield
     except OSError as error:
         raise Invalid(Reason.UNREADABLE, "cannot write the file", path=path, error=error.strerror) from error
-    return path
 
 
 @contextmanager

@@ -418,6 +418,8 @@ def _describe_dataset(dataset: DatasetInfo) -> dict[str, str]:
     }
     if dataset.validation_rows:
         facts["validation rows"] = f"the last {dataset.validation_rows:,} of `data.safetensors`"
+    if dataset.hosted:
+        facts["on the host's server"] = f"{dataset.hosted.describe()}: add `--all-rows` to `project pull`"
     return {label: text for label, text in facts.items() if text}
 
 

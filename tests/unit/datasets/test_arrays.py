@@ -1,5 +1,8 @@
 """Reading numeric data sets: every form gives the same arrays, and a refusal names its remedy."""
 
+import struct
+from hashlib import blake2b
+
 import numpy as np
 import pandas as pd
 import polars as pl
@@ -97,7 +100,7 @@ def test_large_data_set_is_refused_without_being_loaded():
             return 1_000_000
 
         def __getitem__(self, row):
-            assert row < 200
+            assert row == 0
             return np.zeros((3, 96, 96), np.uint8), 0
 
     with pytest.raises(Invalid, match="64 MiB allows 2,427"):
@@ -108,3 +111,8 @@ def test_hash_depends_only_on_the_values():
     digests = hash_rows({"x": np.array([0, 1], np.uint8)}, ["x"])
     assert digests == hash_rows({"x": np.array([[-0.0], [1.0]])}, ["x"])
     assert len(set(digests)) == 2
+
+
+def test_hash_is_the_one_that_hosted_rows_store():
+    (digest,) = hash_rows({"x": np.array([[1, 2]]), "mask": np.array([True])}, ["x", "mask"])
+    assert digest == blake2b(struct.pack("<3f", 1, 2, 1), digest_size=16).digest()

@@ -23,7 +23,17 @@ Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that i
 
 MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration")
 SHARED_OPTIONS: Final = ("metric", "licence", "after")
-TEST_OPTIONS: Final = ("test", "validation", "loss", "call", "classes", "ignore_index", "ordered", "is_unproven")
+TEST_OPTIONS: Final = (
+    "test",
+    "validation",
+    "loss",
+    "call",
+    "classes",
+    "ignore_index",
+    "ordered",
+    "is_unproven",
+    "hosted_at",
+)
 # The options that a competition on a module shares with a continuous project, and with other competitions.
 WITH_TEST: Final = (
     *("module", "weights", "higher_is_better", "best", *SHARED_OPTIONS),
@@ -114,6 +124,12 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             default=None,
             help="With --test: whether its rows are in time order, oldest first. By default, overlapping rows are "
             "detected, and all others are shuffled.",
+        ),
+        click.option(
+            "--hosted-at",
+            metavar="URL",
+            help="With --test: the folder at which you will host the training rows that exceed 64 MiB. Their files are "
+            "written to FOLDER.training.",
         ),
         click.option(
             "--unproven",

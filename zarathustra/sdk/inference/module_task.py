@@ -1,6 +1,6 @@
 """Reads the inputs and names the outputs of a competition on an owner's module, which has no preprocessing file."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
@@ -9,7 +9,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.datasets.arrays import read_array_set
+from zarathustra.datasets.arrays import NO_LIMIT, RaggedRows, read_array_set
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.metadata import DatasetInfo
@@ -17,6 +17,7 @@ from zarathustra.formats.metrics.positions import Positions
 from zarathustra.formats.preprocessing import Array, Target
 from zarathustra.formats.spec import ProjectSpec
 
+AS_IN_TRAINING: Final = "pad, cut or resize them to that shape, as the training rows were"
 ENDS_IN_LOSS: Final = (
     "this competition's graph takes the labels and returns the owner's loss, so it cannot predict or be exported as "
     "ONNX. Load the weights into the owner's class with `load_champion_into`, or run `project export --hugging-face`"
@@ -77,12 +78,17 @@ def read_inputs(
     """Return the graph's inputs, and the columns in `keep` as text. Raises Invalid if a column does not fit."""
     shapes = dict.fromkeys(keep, (1,)) | {item.id: item.shape for item in architecture.inputs}
     unused = [name for name in targets if name not in shapes]  # labels may be missing
-    rows = read_array_set(data, "new", dropped=unused).arrays
+    try:
+        rows = read_array_set(data, "new", dropped=unused, limit=NO_LIMIT).arrays
+    except RaggedRows as error:
+        raise Invalid(Reason.BAD_DATA, _explain_ragged(error.column, shapes)) from error
     for name, shape in shapes.items():
         if name not in rows:
             raise Invalid(Reason.BAD_DATA, f"the data have no numeric column {name!r}, only {', '.join(rows)}")
         if (found := rows[name].shape[1:] or (1,)) != shape:
-            raise Invalid(Reason.BAD_SHAPE, f"each row of {name!r} must have the shape {shape}, not {found}")
+            raise Invalid(
+                Reason.BAD_SHAPE, f"each row of {name!r} must have the shape {shape}, not {found}: {AS_IN_TRAINING}"
+            )
     for item, taken in zip(architecture.inputs, architecture.takes, strict=True):
         if taken.dtype != "float32" and (rows[item.id].astype(taken.dtype) != rows[item.id]).any():
             raise Invalid(
@@ -90,3 +96,9 @@ def read_inputs(
             )
     inputs = {item.id: rows[item.id].reshape(-1, *item.shape).astype(np.float32) for item in architecture.inputs}
     return inputs, {name: [str(value.squeeze()) for value in rows[name]] for name in keep}
+
+
+def _explain_ragged(name: str, shapes: Mapping[str, tuple[int, ...]]) -> str:
+    if name not in shapes:
+        return f"the rows of {name!r} differ in shape: leave that column out, because the module does not take it"
+    return f"the rows of {name!r} differ in shape, but each must have the shape {shapes[name]}: {AS_IN_TRAINING}"

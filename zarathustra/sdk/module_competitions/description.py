@@ -20,7 +20,7 @@ TOKENS: Final = "input_ids"
 
 
 def write_metadata(
-    title: str, pipeline: Pipeline, own: ModuleOptions, options: Options, *, validation_rows: int
+    folder: Path, pipeline: Pipeline, own: ModuleOptions, options: Options, *, validation_rows: int
 ) -> tuple[bytes, list[str]]:
     """Return the metadata, and warnings about what entrants will lack."""
     tokenizer, warnings = options.tokenizer.as_posix() if options.tokenizer else "", []
@@ -36,7 +36,8 @@ def write_metadata(
         "links": {f"training data, SHA-256 {link.sha256}": link.url for link in options.links},
         metadata.PREDECESSOR: own.after,
     }
-    document = {"format": metadata.FORMAT, "title": title} | {name: value for name, value in optional.items() if value}
+    document: dict[str, Any] = {"format": metadata.FORMAT, "title": folder.resolve().name}
+    document |= {name: value for name, value in optional.items() if value}
     content = encode_document({**document, metadata.DATASET: dataset.to_json()})
     if classes and len(content) + len(classes) * len("\n   ") > MAX_OWN_BYTES:
         content = encode_document({**document, metadata.DATASET: replace(dataset, classes=()).to_json()})

@@ -1,7 +1,8 @@
 """Orders a module's test rows, and divides them into the leaderboard's rows and the hidden test set."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
@@ -20,7 +21,9 @@ from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.module_competitions.overlap import Order, Overlap, count_gap_rows, find_overlap, measure_leak
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
+from zarathustra.sdk.module_competitions.row_files import RowFiles
 from zarathustra.sdk.module_competitions.rows import Rows
+from zarathustra.sdk.module_competitions.sizes import count_leaderboard_capacity
 from zarathustra.sdk.module_competitions.splitting import count_leaderboard_rows
 from zarathustra.sdk.module_competitions.targets import check_revealing_inputs, list_numeric_targets
 
@@ -74,7 +77,7 @@ class _Scoring:
         labels = self.pipeline.to_stored(rows)
         return find_scoring_problem(self.evaluator, labels, outputs=self.outputs, needs_blocks=needs_blocks)
 
-    def measure_leak(self, hidden: Arrays, public: Arrays, overlap: Overlap) -> float:
+    def measure_leak(self, hidden: Arrays, public: Iterable[Arrays], overlap: Overlap) -> float:
         targets = list_numeric_targets(self.pipeline, self.goal, hidden)
         return measure_leak(hidden, public, overlap.series, targets)
 
@@ -106,13 +109,16 @@ def divide_rows(
     )
     is_older_network = EVALUATOR_4 in options.formats and EVALUATOR_9 not in options.formats
     scoring = usual if is_older_network else newest
-    as_given = select_rows(rows.test, np.argsort(rows.positions))
+    positions = rows.chosen.positions
+    is_complete = len(positions) == count_rows(rows.test)
+    as_given = rows.test if is_complete else select_rows(rows.test, np.sort(positions))
+    shuffled = select_rows(rows.test, positions)
     overlap = find_overlap(as_given, pipeline.inputs, pipeline.targets)
     if options.group:
         note = f"taken as independent between groups by {options.group}. Only rows without a `group` can be `ordered`"
-        arranged = _Arrangement(rows.test, is_in_order=False, note=note)
+        arranged = _Arrangement(shuffled, is_in_order=False, note=note)
     else:
-        arranged = _arrange(scoring, rows.test, as_given, overlap.order, ordered=ordered)
+        arranged = _arrange(scoring, shuffled, as_given, overlap.order, ordered=ordered)
     division = _set_aside_leaderboard(scoring, rows, arranged, overlap, options)
     leaks = _check_public_rows(scoring, rows, division.hidden, overlap)
     # A smooth series follows from its own last values, which is no leak.
@@ -155,10 +161,13 @@ def _set_aside_leaderboard(
     """Give the leaderboard the first rows, and leave out the next ones if they share targets with those."""
     test, total = arranged.rows, count_rows(arranged.rows)
     columns = RowScorer.of(scoring.goal).count_predictions(scoring.outputs)
-    count = count_leaderboard_rows(total, rows.groups, outputs=columns, minimums=options.minimums)
+    count_shown = partial(count_leaderboard_rows, total, rows.chosen.groups, outputs=columns, minimums=options.minimums)
     # Entrants compute the leaderboard's outputs themselves, so a graph that takes the labels cannot have one.
-    if scoring.pipeline.loss is not None or not count:
+    if scoring.pipeline.loss is not None or not count_shown(capacity=total):
         return Division(rows.public, test)
+    capacity = count_leaderboard_capacity(test)
+    if not (count := count_shown(capacity=capacity)):
+        return _drop_leaderboard(rows, test, f"its file can hold only {capacity:,} such rows, which are too few", 0)
     gap = count_gap_rows(test[scoring.pipeline.targets[0]], overlap.distance) if arranged.is_in_order else 0
     shown, hidden = select_rows(test, slice(count)), select_rows(test, slice(count + gap, None))
     if count_rows(hidden) < max(options.min_hidden_rows, total // 2):
@@ -166,15 +175,19 @@ def _set_aside_leaderboard(
     else:
         objection = arranged.objection or _find_objection(scoring, shown, hidden, overlap)
     if objection:
-        note, warning = "none before the deadline; see the warning", f"There is no leaderboard, because {objection}."
-        return Division(rows.public, test, None, {"leaderboard": note}, [warning], spare_rows=count)
+        return _drop_leaderboard(rows, test, objection, count)
     notes = {"gap": f"{gap:,} left out after the leaderboard's rows, whose targets they share"} if gap else {}
     return Division(rows.public, hidden, shown, notes)
 
 
+def _drop_leaderboard(rows: Rows, test: Arrays, objection: str, spare_rows: int) -> Division:
+    note, warning = "none before the deadline; see the warning", f"There is no leaderboard, because {objection}."
+    return Division(rows.public, test, None, {"leaderboard": note}, [warning], spare_rows=spare_rows)
+
+
 def _find_objection(scoring: _Scoring, shown: Arrays, hidden: Arrays, overlap: Overlap) -> str:
     """Return why these rows cannot be a leaderboard, or an empty text."""
-    if (share := scoring.measure_leak(hidden, shown, overlap)) >= MAX_LEADERBOARD_LEAK:
+    if (share := scoring.measure_leak(hidden, [shown], overlap)) >= MAX_LEADERBOARD_LEAK:
         return f"its rows overlap the hidden ones, and would give away about {share:.0%} of their targets"
     if problem := scoring.find_problem(shown, needs_blocks=False):
         return f"on its rows, {problem}"
@@ -188,7 +201,8 @@ def _find_objection(scoring: _Scoring, shown: Arrays, hidden: Arrays, overlap: O
 
 
 def _check_public_rows(scoring: _Scoring, rows: Rows, hidden: Arrays, overlap: Overlap) -> list[str]:
-    sources = {"training and validation rows" if rows.validation_rows else "training rows": rows.public} | rows.released
+    own_name = "training and validation rows" if rows.validation_rows else "training rows"
+    sources = {own_name: RowFiles(rows.public, rows.hosted, [rows.public]), **rows.released}
     shares = {name: scoring.measure_leak(hidden, public, overlap) for name, public in sources.items()}
     return [
         f"The {name} overlap the hidden ones, and give away about {share:.0%} of the hidden targets, so memorizing can "

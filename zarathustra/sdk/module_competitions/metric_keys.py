@@ -164,9 +164,10 @@ def explain_metric(goal: Goal, count: int) -> str:
     metric = goal.definition
     skipped = "" if goal.ignored is None else f"; {goal.ignored} means no label"
     if layout := goal.positions:
-        axis = FIRST if layout.is_class_axis_first else LAST
-        logits = "one logit" if layout.logits == 1 else f"{layout.logits:,} logits on the {axis} axis"
-        return f"{metric.label} of {count:,} positions in each row, each with {logits}{skipped}"
+        axes = "classes × positions" if layout.is_class_axis_first else "positions × classes"
+        outputs = "one logit for each" if layout.logits == 1 else f"logits as {axes}"
+        subject = f"{count:,} tokens or pixels in each row, with {layout.classes:,} classes"
+        return f"{metric.label} of {subject}; the module returns {outputs}{skipped}"
     if count == 1 or metric.is_own_loss:
         return ""
     if goal.target_count == 1:

@@ -1,6 +1,6 @@
 """Detects rows that overlap, such as sliding windows, and measures how many hidden targets other rows give away."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from math import ceil
@@ -91,7 +91,7 @@ def _link_rows(series: Series, rows: Arrays) -> _Links:
     firsts = np.flatnonzero(np.append(True, is_new))
     distinct = windows if is_new.all() else windows[firsts]
     sample = _sample_rows(distinct)
-    successors = find_successors(distinct, sample, distinct, series.axis)
+    successors = find_successors(distinct, sample, None, series.axis)
     is_linked = successors != NO_ROW
     return _Links(series, float(is_linked.mean()), firsts[sample[is_linked]], firsts[successors[is_linked]])
 
@@ -151,28 +151,30 @@ def count_gap_rows(target: Array, distance: int) -> int:
     return distance * (ceil(horizon / stride) - 1)
 
 
-def measure_leak(hidden: Arrays, public: Arrays, series: Series | None, numeric_targets: Sequence[str]) -> float:
+def measure_leak(
+    hidden: Arrays, public: Iterable[Arrays], series: Series | None, numeric_targets: Sequence[str]
+) -> float:
     """Estimate the share of the hidden rows whose target occurs in the public rows, or whose series goes on there.
 
-    The targets must be numbers, because classes and tokens recur anyway.
+    The targets must be numbers, because classes and tokens recur anyway. The public parts are iterated several times.
     """
     shares = [0.0] if series is None else [_measure_continued(series, hidden, public)]
     for name in numeric_targets:
         if max(hidden[name].shape[1:], default=1) >= MIN_STEPS:
             shares.append(_measure_runs(hidden[name], public))
-        elif name in public:
-            shares.append(_measure_values(hidden[name], public[name], public))
+        else:
+            shares.append(_measure_values(hidden[name], name, public))
     return max(shares)
 
 
-def _measure_continued(series: Series, hidden: Arrays, public: Arrays) -> float:
+def _measure_continued(series: Series, hidden: Arrays, public: Iterable[Arrays]) -> float:
     windows = series.read(hidden)
-    if series.column not in public or public[series.column].shape[1:] != windows.shape[1:]:
-        return 0.0
-    return float(np.mean(find_successors(windows, _sample_rows(windows), series.read(public), series.axis) != NO_ROW))
+    parts = (part for part in public if series.column in part and part[series.column].shape[1:] == windows.shape[1:])
+    successors = find_successors(windows, _sample_rows(windows), map(series.read, parts), series.axis)
+    return float(np.mean(successors != NO_ROW))
 
 
-def _measure_runs(target: Array, public: Arrays) -> float:
+def _measure_runs(target: Array, public: Iterable[Arrays]) -> float:
     """Search for a random run of values from each target. The same runs in reverse are the control."""
     sample = target[_sample_rows(target)]
     if len({row.tobytes() for row in sample}) < MOST * len(sample):  # such as one embedding for each class
@@ -182,18 +184,28 @@ def _measure_runs(target: Array, public: Arrays) -> float:
     starts = np.random.default_rng(0).integers(windows.shape[1:-1], size=(len(sample), target.ndim - 1))
     runs = windows[np.arange(len(sample)), *starts.T]
     is_varied = np.array([len(np.unique(run)) >= MIN_STEPS for run in runs])
-    is_found = find_runs(np.vstack([runs, runs[:, ::-1]]), public.values()).reshape(2, -1)
+    columns = (column for part in public for column in part.values())
+    is_found = find_runs(np.vstack([runs, runs[:, ::-1]]), columns).reshape(2, -1)
     found, by_chance = np.mean(is_found & is_varied, axis=1).tolist()
     return _unless_chance(found, by_chance)
 
 
-def _measure_values(target: Array, public_target: Array, public: Arrays) -> float:
+def _measure_values(target: Array, name: str, public: Iterable[Arrays]) -> float:
     """Search each public feature, such as a lagged value, for single targets. The public targets are the control."""
     values = _get_first_values(target)
-    by_chance = float(np.isin(values, _get_first_values(public_target)).mean())
-    tables = [column.reshape(len(column), -1) for column in public.values() if column[0].size <= MAX_FEATURES]
-    found = max(float(np.isin(values, feature).mean()) for table in tables for feature in table.T)
-    return _unless_chance(found, by_chance)
+    in_targets, in_features = np.zeros(len(values), bool), dict[tuple[str, int], Array]()
+    for part in public:
+        if name not in part:
+            return 0.0
+        in_targets |= np.isin(values, _get_first_values(part[name]))
+        tables = {
+            key: column.reshape(len(column), -1) for key, column in part.items() if column[0].size <= MAX_FEATURES
+        }
+        for key, table in tables.items():
+            for number, feature in enumerate(table.T):
+                in_features[key, number] = np.isin(values, feature) | in_features.get((key, number), False)
+    found = max((float(is_found.mean()) for is_found in in_features.values()), default=0.0)
+    return _unless_chance(found, float(in_targets.mean()))
 
 
 def _unless_chance(found: float, by_chance: float) -> float:

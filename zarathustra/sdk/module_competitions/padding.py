@@ -1,4 +1,8 @@
-"""Tests that padding all rows to the longest one leaves the baseline's score as it is in the owner's own batches."""
+"""Checks that extra padding does not change the baseline's score.
+
+The owner pads each batch to its own longest row, but operators get every row padded to the longest of all. A module
+that does not mask the padding scores worse then, and entrants would be paid just for adapting to it.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -35,7 +39,7 @@ REMEDY: Final = (
 
 @dataclass(frozen=True)
 class _RowLoss:
-    """Each row's mean loss. It stands in for a metric, because many metrics have no value for a single row."""
+    """Computes each row's mean loss. The check needs a number for each row, which metrics such as AUC do not have."""
 
     pipeline: Pipeline
     metric: Metric | None  # None with the owner's own loss
@@ -46,9 +50,8 @@ class _RowLoss:
         pipeline, losses = self.pipeline, []
         batch = pipeline.to_batch({name: columns[name] for name in (*pipeline.inputs, *pipeline.targets)})
         for numbers in split_evenly(range(count_rows(batch)), BATCH_ROWS):
-            part = {
-                name: values[[*numbers, numbers[0]]] for name, values in batch.items()
-            }  # `squeeze` mistakes one row
+            with_spare = [*numbers, numbers[0]]  # `squeeze` would remove the axis of a batch of one row
+            part = {name: values[with_spare] for name, values in batch.items()}
             outputs = pipeline.run(module, part).detach().double()
             losses.append(self._compare(outputs, part[pipeline.targets[0]].reshape(len(outputs), -1))[:-1])
         return torch.cat(losses)
@@ -60,7 +63,7 @@ class _RowLoss:
             raise Invalid(Reason.BAD_SHAPE, "the outputs do not match the targets")
         if self.metric.is_regression:
             return (outputs.reshape(targets.shape) - targets).abs().nanmean(dim=1)
-        logits = self._put_classes_first(outputs, *targets.shape)
+        logits = self._put_classes_first(outputs.reshape(len(outputs), -1), targets.shape[1])
         is_labelled = (targets >= 0) & (targets < logits.shape[1])
         if self.ignore_index is not None:
             is_labelled &= targets != self.ignore_index
@@ -71,12 +74,11 @@ class _RowLoss:
             losses = nn.functional.cross_entropy(logits, labels, reduction="none")
         return torch.where(is_labelled, losses, torch.nan).nanmean(dim=1)
 
-    def _put_classes_first(self, outputs: Tensor, rows: int, positions: int) -> Tensor:
+    def _put_classes_first(self, outputs: Any, positions: int) -> Tensor:
         """Return logits as rows × classes × positions. A single logit is that of the second of two classes."""
-        if self.layout and self.layout.is_class_axis_first:
-            logits = outputs.reshape(rows, -1, positions)
-        else:
-            logits = outputs.reshape(rows, positions, -1).transpose(1, 2)
+        is_class_axis_first = self.layout is not None and self.layout.is_class_axis_first
+        layout = Positions(outputs.shape[1] // positions, is_class_axis_first)
+        logits = torch.as_tensor(layout.arrange(outputs)).transpose(1, 2)
         return logits if logits.shape[1] > 1 else torch.cat([torch.zeros_like(logits), logits], dim=1)
 
 

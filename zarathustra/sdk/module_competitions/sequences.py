@@ -18,20 +18,22 @@ MAX_CHANCE: Final = 0.02  # the share of rows that may find a successor by chanc
 NO_ROW: Final = -1
 
 
-def find_successors(rows: Array, sample: Array, others: Array, axis: int) -> Array:
+def find_successors(rows: Array, sample: Array, others: Iterable[Array] | None, axis: int) -> Array:
     """Return for each sampled row the index of the row of `others` that continues it soonest along an axis, or NO_ROW.
 
-    A successor begins with the steps with which the row ends. Counts, calendars and popular items do so by chance too.
+    `others` come in parts, and are the rows themselves if they are None.
+    A successor's first steps are the row's last ones. Counts, calendars and popular items do so by chance too.
     So an overlap counts only if it is longer than the beginnings that these rows happen to share with the others.
     """
     steps = _hash_steps(rows[sample], axis)
     prefixes = _hash_prefixes(steps)
     suffixes = (prefixes[:, -1:] - prefixes[:, :-1]) * _list_powers(INVERSE, steps.shape[1])[1:]
-    chunks = (_hash_prefixes(_hash_steps(chunk, axis))[:, :-1] for chunk in _iter_chunks(others))
+    parts = [rows] if others is None else others
+    chunks = (_hash_prefixes(_hash_steps(chunk, axis))[:, :-1] for part in parts for chunk in _iter_chunks(part))
     (shared, continued), (_, successors) = _search(np.stack([prefixes[:, :-1], suffixes]), chunks)
 
     changes = np.cumsum(steps != np.hstack([steps[:, :1], steps[:, :-1]]), axis=1)
-    own_matches = 1 if others is rows else 0
+    own_matches = 1 if others is None else 0
     by_chance = np.where(shared > own_matches, changes[:, :-1], 0).max(axis=1)
     min_changes = max(MIN_CHANGES, np.quantile(by_chance, 1 - MAX_CHANCE) + 1)
     is_overlap = (continued > 0) & (changes[:, -1:] - changes[:, 1:] >= min_changes)

@@ -4,17 +4,19 @@ import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import prod
+from os import PathLike
 from typing import Any, Final
 
+import numpy as np
 from torch import nn
 from torch.utils.data import DataLoader, default_collate
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import (
     CHUNK_ROWS,
     ChunkedRows,
+    SizeLimit,
     count_rows,
     explain_word_labels,
     find_words,
@@ -30,6 +32,7 @@ from zarathustra.sdk.module_competitions.description import TOKENS
 from zarathustra.sdk.module_competitions.loaders import Batches, follow_loader, split_evenly
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.pipeline import USUAL_TARGETS
+from zarathustra.sdk.module_competitions.sizes import choose_limit
 
 TRAINER_BATCH_ROWS: Final = 8  # the default of transformers' Trainer
 TRAINER_LABELS: Final = ("label", "label_ids")  # its collators rename these to `labels`
@@ -50,8 +53,11 @@ class CollatedRows(ChunkedRows):
     def __len__(self) -> int:
         return len(self.dataset)
 
-    def read_chunk(self, start: int, stop: int) -> dict[str, Any]:
-        return self.pad_like(fetch_rows(self.dataset, range(start, stop)), self.longest)
+    def read_chunk(self, numbers: Sequence[int]) -> dict[str, Any]:
+        return self.pad_like(fetch_rows(self.dataset, numbers), self.longest)
+
+    def list_unused(self) -> Sequence[str]:
+        return self.unused
 
     def pad_like(self, rows: Sequence[Any], longest: Sequence[Any]) -> dict[str, Any]:
         padded = {
@@ -78,7 +84,7 @@ class _ColumnRows:
 def open_sources(data: Any, own: ModuleOptions, options: Options) -> tuple[Any, ModuleOptions]:
     """Return the training rows, and the options with the other rows, as `read_array_set` takes them.
 
-    Without a DataLoader or `collate`, they stay as they are. Raises Invalid.
+    Files are opened. Other rows stay as they are without a DataLoader or `collate`. Raises Invalid.
     """
     given = {"training": data, "validation": own.validation, "test": own.test}
     # A Dataset beside a DataLoader gets its function. That of the test rows is the least likely to augment them.
@@ -86,8 +92,8 @@ def open_sources(data: Any, own: ModuleOptions, options: Options) -> tuple[Any, 
     parts = {part: _open_part(rows, part, shared, own, options) for part, rows in given.items() if rows is not None}
     collated = {part: rows for part, rows in parts.items() if isinstance(rows, CollatedRows)}
     longest: Longest = {}
-    for rows in collated.values():
-        longest = _scan(rows, longest)
+    for part, rows in collated.items():
+        longest = _scan(rows, longest, choose_limit(part, rows.dataset, own, options))
     parts |= {part: replace(rows, longest=list_rows(longest)) for part, rows in collated.items()}
     return parts.get("training"), replace(own, validation=parts.get("validation"), test=parts.get("test"))
 
@@ -105,6 +111,8 @@ def fetch_rows(dataset: Any, numbers: Sequence[int]) -> list[Any]:
 
 def _open_part(data: Any, part: str, shared: Callable[..., Any] | None, own: ModuleOptions, options: Options) -> Any:
     function, batches = own.collate, None
+    if isinstance(data, str | PathLike):
+        data = open_rows(data, part, choose_limit(part, None, own, options))
     if isinstance(data, DataLoader):
         function, loaded = function or data.collate_fn, follow_loader(data, part)
         data, batches = loaded.dataset, loaded.batches
@@ -170,11 +178,12 @@ def _require_token_labels(columns: Mapping[str, Any], collator: Collator, option
             raise Invalid(Reason.BAD_DATA, explain_word_labels(name, words))
 
 
-def _scan(source: CollatedRows, longest: Longest) -> Longest:
+def _scan(source: CollatedRows, longest: Longest, limit: SizeLimit) -> Longest:
     """Return `longest`, updated with a data set's rows. One that is too large is refused later, and not read here."""
     for numbers in split_evenly(range(len(source)), CHUNK_ROWS):
         longest = source.collator.find_longest(fetch_rows(source.dataset, numbers), longest)
-        if len(source) * _count_values(longest) > MAX_DATA_BYTES:  # each value takes at least a byte
+        smallest_row = {"values": np.empty((1, _count_values(longest)), np.uint8)}
+        if len(source) > limit.count_rows(smallest_row):
             break
     return longest
 

@@ -24,16 +24,17 @@ REMEDY: Final = "remove it from your rows and your module"
 
 def select_labelled_rows(rows: ArraySet, target: str, gap: float, part: str, notes: dict[str, str]) -> ArraySet:
     """Leave out the rows whose target has only the value `gap`, or any NaN, and note how many. Raises Invalid."""
-    labels = rows.arrays[target].reshape(count_rows(rows.arrays), -1)
-    is_known = (labels != gap).any(axis=1) & np.isfinite(labels).all(axis=1)
+    is_known = mark_labelled_rows(rows.arrays[target], gap)
     if is_known.all():
         return rows
     if not is_known.any():
         raise Invalid(Reason.BAD_DATA, f"no {part} row has a label in {target!r}")
-    kept = select_known_rows(np.arange(len(labels)), is_known, f"{target} ({part})", notes)
-    return replace(
-        rows, arrays=select_rows(rows.arrays, kept), groups=None if rows.groups is None else rows.groups[kept]
-    )
+    return rows.select(select_known_rows(np.arange(len(is_known)), is_known, f"{target} ({part})", notes))
+
+
+def mark_labelled_rows(target: Array, gap: float) -> Array:
+    labels = target.reshape(len(target), -1)
+    return np.asarray((labels != gap).any(axis=1) & np.isfinite(labels).all(axis=1))
 
 
 def decode_one_hot(pipeline: Pipeline, parts: dict[str, ArraySet], option: str) -> dict[str, ArraySet]:

@@ -59,7 +59,8 @@ def load_artefacts(folder: Path) -> Artefacts:
         folder / BASE, partial(read_base, architecture=architecture), architecture
     )
     saved = ProjectSpec(architecture=architecture, evaluator=_read_evaluator(folder))
-    read_rows = partial(read_data_set, is_compact=saved.has_own_module and saved.is_competition)
+    is_compact = saved.has_own_module and saved.is_competition
+    read_rows = partial(read_data_set, is_compact=is_compact, allows_int16=is_compact and _allows_int16(saved))
     data, evaluator = _read_referenced_file(folder / DATA, read_rows, saved.get_file("evaluator"))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
     spec = _read_preprocessing(folder / PREPROCESSING).extend(architecture=architecture, evaluator=evaluator)
@@ -81,6 +82,12 @@ def load_artefacts(folder: Path) -> Artefacts:
     )
 
 
+def _allows_int16(spec: ProjectSpec) -> bool:
+    with suppress(Invalid):  # the project's checks report a malformed evaluator
+        return spec.evaluator.hidden_data.allows_int16
+    return False
+
+
 def load_terms(folder: Path, limits: MarketLimits, token: Token | None = None) -> Terms:
     """Load `terms.toml` from an owner's folder, as `parse_terms` reads it. Raises Invalid."""
     return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits, token)
@@ -97,6 +104,12 @@ def locate_test_set(folder: Path) -> Path:
     """Return the path of a project's hidden test set. It is beside the folder, so sharing the folder cannot leak it."""
     named = folder.resolve() if folder.name in ("", "..") else folder
     return named.with_name(named.name + TEST_SET)
+
+
+def locate_hosted_folder(folder: Path) -> Path:
+    """Return the path of the training rows that a project's owner is to host, which are beside the project's folder."""
+    test_set = locate_test_set(folder)
+    return test_set.with_name(f"{test_set.name.removesuffix(TEST_SET)}.training")
 
 
 def locate_leaderboard_labels(test_set: Path) -> Path:

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -19,11 +20,13 @@ from zarathustra.core.formatting.dates import LAST_SECOND, format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.files.saved_folders import SUBMIT_MODULE, explain_unusable_folder
-from zarathustra.files.user_files import write_file
+from zarathustra.files.user_files import read_file, write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import write_goal_invitation
+from zarathustra.formats.hosted_rows import HostedRows
 from zarathustra.formats.measures import Ceilings, Measure
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import MODEL_SOURCE, Metadata
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
@@ -38,11 +41,12 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
 from zarathustra.sdk.projects.champions import select_champion
-from zarathustra.sdk.projects.download import fetch_artefacts, name_files
+from zarathustra.sdk.projects.download import fetch_artefacts, fetch_spec, name_files
 from zarathustra.sdk.projects.engines import describe_engine_warning
 from zarathustra.sdk.projects.folder import (
     DATA,
     EVALUATOR,
+    METADATA,
     PYTHON_EVALUATOR,
     build_data_files,
     require_empty,
@@ -52,7 +56,8 @@ from zarathustra.sdk.projects.pulled_folder import is_pulled, record_pull, updat
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.win_notes import write_notes_file
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
+from zarathustra.sdk.training.all_rows import describe_pull, download_hosted_rows
 from zarathustra.starter_kit.brief import (
     BRIEF,
     Brief,
@@ -74,13 +79,57 @@ IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner 
 
 
 async def pull_project(
-    reader: Reader, project_id: ProjectId, folder: Path, notify: Notify = log_notice, *, champion: int | None = None
+    reader: Reader,
+    project_id: ProjectId,
+    folder: Path,
+    notify: Notify = log_notice,
+    *,
+    champion: int | None = None,
+    all_rows: bool = False,
 ) -> list[Path]:
     """Download a project and its starter kit into a new or empty folder, and return the paths of the files.
 
-    In a folder to which this continuous project was pulled before, it updates the champion and the brief. Raises
-    Invalid(FILE_EXISTS) if any other folder is not empty, and Retry(UNAVAILABLE) if no IPFS node serves an artefact.
+    In a folder to which this continuous project was pulled before, it updates the champion and the brief. With
+    `all_rows`, it also downloads a competition's hosted training rows, and only those if the folder has the rest.
+    Raises Invalid(FILE_EXISTS) if any other folder is not empty, and Retry(UNAVAILABLE) if a file cannot be fetched.
     """
+
+    def report(text: str) -> None:
+        notify(Notice("training rows", text, is_warning=True))  # standard output lists the files
+
+    spec = await _find_pulled_spec(reader, project_id, folder) if all_rows else None
+    spec, written = (spec, []) if spec else await _pull_files(reader, project_id, folder, notify, champion)
+    hosted = _find_hosted_rows(spec)
+    if hosted and all_rows:
+        written.append(await download_hosted_rows(folder, spec.metadata, reader.network, report))
+    elif hosted:
+        report(f"The folder has only a sample. {describe_pull(hosted)}")
+    elif all_rows:
+        report("The host's server has no further rows, so the folder has all of them.")
+    return written
+
+
+def _find_hosted_rows(spec: ProjectSpec) -> HostedRows | None:
+    with suppress(Invalid):  # a project with malformed metadata can still be pulled
+        return spec.metadata.dataset.hosted
+    return None
+
+
+async def _find_pulled_spec(reader: Reader, project_id: ProjectId, folder: Path) -> ProjectSpec | None:
+    """Return the latest metadata of a project with hosted rows, if a complete pull has put it into this folder."""
+    if not is_pulled(folder):
+        return None
+    spec = await fetch_spec(reader, project_id, "evaluator", "metadata")
+    with suppress(Invalid):
+        saved = ProjectSpec(metadata=read_file(folder / METADATA, max_bytes=MAX_METADATA_BYTES))
+        if (hosted := _find_hosted_rows(spec)) and hosted == _find_hosted_rows(saved):
+            return spec
+    return None
+
+
+async def _pull_files(
+    reader: Reader, project_id: ProjectId, folder: Path, notify: Notify, champion: int | None
+) -> tuple[ProjectSpec, list[Path]]:
     is_update = is_pulled(folder) and not await is_in_competition(reader, project_id)
     if not is_update:
         require_empty(folder)
@@ -107,7 +156,7 @@ async def pull_project(
     if not spec.is_competition:
         record_pull(folder, record, contents)
         written += await write_notes_file(reader, project_id, folder)
-    return written
+    return spec, written
 
 
 def describe_saving(spec: ProjectSpec, base: bytes) -> str:

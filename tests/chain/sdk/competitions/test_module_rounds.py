@@ -7,15 +7,20 @@ import pytest
 import torch
 
 from tests.kit.chain.competition import prepare_contest
-from tests.kit.module_competitions import Classifier, build_rows
+from tests.kit.file_server import serve_folder
+from tests.kit.module_competitions import Classifier, build_rows, limit_part_rows
+from zarathustra import ModuleRows
+from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.arrays import concatenate_rows
+from zarathustra.core.types import ZERO_ADDRESS
+from zarathustra.datasets.arrays import concatenate_rows, select_rows
 from zarathustra.drafting.options import Options
 from zarathustra.files.weights import encode_weights
 from zarathustra.sdk.module_competitions.creation import create_module_competition
 from zarathustra.sdk.module_competitions.options import ModuleOptions
-from zarathustra.sdk.publishing.folders import fit_to_network, load_project
+from zarathustra.sdk.publishing.folders import fit_to_network, load_project, validate_unpaid
+from zarathustra.sdk.training.starter_kit import pull_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -86,3 +91,41 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
         assert "baseline stays" in draft.notes["follows"]
         assert f"200 repeat rows of competition {unentered.project_id}" in draft.warnings[0]
         assert draft.warnings[0].count("800 repeat rows of competition") == 2
+
+
+async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(market, tmp_path, monkeypatch):
+    limit_part_rows(monkeypatch, 100)
+    training, served, entry, notices = build_rows(350, 0), tmp_path / "served", tmp_path / "entry", []
+    async with prepare_contest(market, tmp_path) as prepared, serve_folder(served) as server:
+        reader = prepared.reader
+        deadline = (await fetch_head(reader.rpc)).timestamp_s + 30 * 86_400
+
+        async def create(name, data, test, **own):
+            settings = ModuleOptions(module=Classifier(), test=test, **own)
+            options = Options(deadline=deadline, metric="log-loss", has_module=True)
+            arguments = tmp_path / name, data, settings, options
+            return await create_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
+
+        await create("first", training, build_rows(500, 1), hosted_at=server.url)
+        with pytest.raises(Invalid, match="Upload all files"):
+            await validate_unpaid(reader, ZERO_ADDRESS, await fit_to_network(reader, load_project(tmp_path / "first")))
+        (tmp_path / "first.training").rename(served)
+        contest, _ = await publish(prepared, tmp_path / "first")
+
+        server.requests.clear()
+        await pull_project(reader, contest.project_id, entry, notices.append)
+        assert (server.requests, len(ModuleRows(entry).training)) == ([], 90)
+        assert "250 more training rows" in notices[-1].text
+        assert "`--all-rows`" in (entry / "brief.md").read_text()
+        (entry / "train.py").write_text("edited")
+        assert await pull_project(reader, contest.project_id, entry, all_rows=True) == [entry / "training"]
+        assert (len(ModuleRows(entry).training), (entry / "train.py").read_text()) == (340, "edited")
+
+        await contest.warp((await contest.fetch()).deadline)
+        test = concatenate_rows([select_rows(training, slice(300)), build_rows(500, 2)])
+        draft = await create("second", build_rows(100, 3), test, after=contest.project_id)
+        assert f"300 repeat rows of competition {contest.project_id}" in draft.warnings[0]
+        next(served.glob("*.hashes")).unlink()
+        draft = await create("third", build_rows(100, 3), test, after=contest.project_id)
+        assert f"The hosted rows of competition {contest.project_id} are unavailable" in draft.warnings[0]
+        assert not list(tmp_path.glob(".unfinished*"))

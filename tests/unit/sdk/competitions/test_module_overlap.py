@@ -11,7 +11,7 @@ from tests.kit.windows import HISTORY, LAYOUTS, ROWS, forecast
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import select_rows
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
-from zarathustra.sdk.module_competitions import creation
+from zarathustra.sdk.module_competitions import budget
 from zarathustra.sdk.module_competitions.overlap import Order, count_gap_rows, find_overlap, measure_leak
 
 BACKWARDS, SHUFFLE = slice(None, None, -1), np.random.default_rng(0).permutation(ROWS)
@@ -23,7 +23,7 @@ def find(rows):
 
 
 def measure(hidden, public, overlap):
-    return measure_leak(hidden, public, overlap.series, ["y"] if hidden["y"].dtype.kind == "f" else [])
+    return measure_leak(hidden, [public], overlap.series, ["y"] if hidden["y"].dtype.kind == "f" else [])
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
@@ -105,7 +105,7 @@ def test_leaderboard_that_would_leak_is_dropped_and_its_rows_stay_hidden(tmp_pat
 
 
 def test_rows_of_a_dropped_leaderboard_never_exceed_the_operators_budget(tmp_path, monkeypatch):
-    monkeypatch.setattr(creation, "count_scorable_rows", lambda *_, **__: 800)
+    monkeypatch.setattr(budget, "count_scorable_rows", lambda *_, **__: 800)
     draft = create_forecaster(tmp_path, ordered=False)
     assert (len(load(draft.test_set)["y"]), draft.artefacts.leaderboard) == (750, b"")
     assert draft.notes["unused"].startswith("250 test rows")

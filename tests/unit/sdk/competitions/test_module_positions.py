@@ -1,5 +1,6 @@
 """Competitions on a module with a label for each token or pixel, or with missing tags, from creation to prediction."""
 
+import asyncio
 import json
 from dataclasses import replace
 from types import SimpleNamespace
@@ -242,7 +243,9 @@ def test_summary_estimates_no_margin_for_luck_from_a_tagger_that_finds_nothing(t
 
 def test_causal_language_model_with_shifted_labels_is_accepted(tmp_path):
     draft = create(tmp_path / "p", **job(TOKENS[:, :-1], TOKENS[:, 1:], tagger(30), "log-loss"))
-    assert draft.notes["metric"] == "log loss of 6 positions in each row, each with 30 logits on the last axis"
+    assert draft.notes["metric"] == (
+        "log loss of 6 tokens or pixels in each row, with 30 classes; the module returns logits as positions × classes"
+    )
 
 
 def test_tags_come_from_the_column_that_the_labels_were_aligned_from_and_predictions_have_their_names(tmp_path):
@@ -288,7 +291,7 @@ def follow(tmp_path, last, arguments, metric):
     options = Options(deadline=4_000_000_000, metric=metric, has_module=True, is_invited=True)
     history = History(FinishedRound(last, b"", has_winner=False), {})
     own, options = continue_round(history.last, own, options)
-    return build_draft(build_module_parts(tmp_path, arguments["data"], own, options, history), options)
+    return build_draft(asyncio.run(build_module_parts(tmp_path, arguments["data"], own, options, history)), options)
 
 
 @pytest.mark.parametrize(("old", "new"), [("f1", "binary_f1"), ("accuracy", "subset_accuracy")])

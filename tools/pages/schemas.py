@@ -386,7 +386,7 @@ def build_metadata() -> Schema:
             "predecessor": {"type": "integer", "description": "the project from whose champion this one starts"},
             "dataset": {
                 "type": "object",
-                "description": "a module's `targets`, `validationRows`, `tokenizer`, `classes` and `ordered`",
+                "description": "a module's `targets`, `validationRows`, `tokenizer`, `classes`, `ordered`, `hosted`",
             },
             "rawOutputs": {
                 "type": "boolean",

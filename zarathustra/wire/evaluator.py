@@ -1,6 +1,7 @@
 """Request and result types of the evaluator service, and their protobuf encoding."""
 
 import re
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields
 from enum import IntEnum
 
@@ -14,7 +15,7 @@ from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro, Ppm, Seed, validate_length, validate_range
 from zarathustra.v1 import evaluator_pb2
 from zarathustra.wire.serialize import serialize
-from zarathustra.wire.varint import encode_varint
+from zarathustra.wire.varint import decode_varint, encode_varint
 
 WORKERS_HEADER = "X-Workers"  # response header: how many models are scored concurrently
 SLOTS_HEADER = "X-Slots"  # response header: how many requests per priority a client may have open
@@ -27,7 +28,8 @@ MIN_CACHED_BYTES = 1 << 20  # a smaller file is cheaper to send than to ask abou
 MAX_RESULT_BYTES = 64 * 1024  # far more than two scores per round (at most 128 rounds) and a short text
 MAX_DETAIL_LENGTH = 200  # shares the report's 4 KiB with the round scores
 _CODE = re.compile("[a-z][a-z0-9_]{0,63}")
-LENGTH_DELIMITED = 2  # protobuf's wire type of bytes
+VARINT, LENGTH_DELIMITED = 0, 2  # protobuf's wire types of integers and of bytes
+MAX_SPLIT_FIELDS = 256  # a request with more is left to protobuf, which is faster
 # Two models, a data set and a base model, plus 2 MiB for the rest.
 MAX_REQUEST_BYTES = MAX_TASK_BYTES + 2 * 1024 * 1024
 
@@ -132,12 +134,38 @@ def _encode_bytes_field(name: str, value: bytes) -> tuple[bytes, ...]:
 def decode_request(data: bytes | bytearray) -> EvaluateRequest:
     """Parse a serialized evaluation request. Raises Invalid(UNPARSABLE)."""
     message = evaluator_pb2.EvaluateRequest()
+    files, rest = _split_files(data)
     try:
-        message.ParseFromString(data)  # type: ignore[arg-type]  # takes any buffer; its stubs say bytes
+        message.ParseFromString(rest)  # type: ignore[arg-type]  # takes any buffer; its stubs say bytes
     except DecodeError as error:
         raise Invalid(Reason.UNPARSABLE, "parse protobuf", type="EvaluateRequest") from error
     values = {one.name: getattr(message, one.name) for one in fields(EvaluateRequest)}
-    return EvaluateRequest(**values | {"formats": tuple(message.formats)})
+    return EvaluateRequest(**values | files | {"formats": tuple(message.formats)})
+
+
+def _split_files(data: bytes | bytearray) -> tuple[dict[str, bytes], bytes | bytearray]:
+    """Return a request's large files by name, and its other fields. protobuf would copy each file twice.
+
+    A request that is not a short list of integers and bytes is returned whole, for protobuf to judge.
+    """
+    declared = evaluator_pb2.EvaluateRequest.DESCRIPTOR.fields_by_name
+    names = {declared[name].number << 3 | LENGTH_DELIMITED: name for name in CACHEABLE_FIELDS}
+    files, rest, start = dict[str, bytes](), bytearray(), 0
+    with memoryview(data) as view, suppress(ValueError):
+        for _ in range(MAX_SPLIT_FIELDS):
+            if start == len(data):
+                return files, rest
+            tag, position = decode_varint(data, start)
+            number, position = decode_varint(data, position)
+            end = position + number if tag & 7 == LENGTH_DELIMITED else position
+            if tag & 7 not in (VARINT, LENGTH_DELIMITED) or end > len(data):
+                break
+            if tag in names:
+                files[names[tag]] = bytes(view[position:end])
+            else:
+                rest += view[start:end]
+            start = end
+    return {}, data
 
 
 def encode_result(result: EvaluateResult) -> bytes:

@@ -1,4 +1,4 @@
-"""Protobuf varint encoding, for code that writes fields without the protobuf runtime."""
+"""Protobuf varint encoding, for code that reads or writes fields without the protobuf runtime."""
 
 
 def encode_varint(value: int) -> bytes:
@@ -9,3 +9,13 @@ def encode_varint(value: int) -> bytes:
         value >>= 7
     encoded.append(value)
     return bytes(encoded)
+
+
+def decode_varint(data: bytes | bytearray, start: int) -> tuple[int, int]:
+    """Return the varint at `start`, and the position after it. Raises ValueError if it is cut off or too long."""
+    value = 0
+    for index, byte in enumerate(data[start : start + 10]):
+        value |= (byte & 0x7F) << 7 * index
+        if byte < 0x80:
+            return value, start + index + 1
+    raise ValueError("malformed varint")

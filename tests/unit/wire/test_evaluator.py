@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from google.protobuf.message import DecodeError
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
@@ -40,6 +41,23 @@ FAILED = EvaluateResult(Code.INVALID, Reason.BAD_HEADER, (Micro(1),), (), detail
 
 def test_request_round_trips() -> None:
     assert decode_request(b"".join(encode_request_pieces(REQUEST))) == REQUEST
+
+
+@pytest.mark.parametrize(
+    "suffix",
+    [b"\x22\x01a", b"\x22\x00", b"\xfd\x01abcd", b"\xf8\x01\x01" * 300, b"\x22\x02a", b"\x22", b"\xff" * 11],
+    ids=["repeated", "emptied", "unknown float", "many fields", "cut off", "no length", "endless tag"],
+)
+def test_unusual_request_is_read_as_protobuf_reads_it(suffix: bytes) -> None:
+    body = b"".join(encode_request_pieces(replace(REQUEST, data=bytes(200), base=b"base"))) + suffix
+    try:
+        message = evaluator_pb2.EvaluateRequest.FromString(body)
+    except DecodeError:
+        with pytest.raises(Invalid, match="unparsable"):
+            decode_request(body)
+    else:
+        expected = replace(REQUEST, champion=message.champion, data=message.data, base=message.base)
+        assert decode_request(bytearray(body)) == expected
 
 
 @pytest.mark.parametrize("result", [VALID, FAILED], ids=["valid", "failed"])

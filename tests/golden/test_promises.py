@@ -13,9 +13,9 @@ pytestmark = pytest.mark.torch  # the public API includes modules that import it
 SNAPSHOTS = sorted(path.stem for path in (GOLDEN / "promises").glob("*.json"))
 
 
-def test_every_release_in_the_changelog_has_a_snapshot() -> None:
-    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
-    assert sorted(re.findall(r"^## (\d+\.\d+\.\d+)", changelog, re.MULTILINE)) == SNAPSHOTS
+def test_every_documented_release_has_a_snapshot() -> None:
+    notes = "".join((ROOT / page).read_text(encoding="utf-8") for page in ("CHANGELOG.md", "docs/older-releases.md"))
+    assert sorted(re.findall(r"^#{2,3} (\d+\.\d+\.\d+)", notes, re.MULTILINE)) == SNAPSHOTS
 
 
 @pytest.mark.filterwarnings("ignore:zarathustra.* is deprecated:DeprecationWarning")  # it imports every old path

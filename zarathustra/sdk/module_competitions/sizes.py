@@ -42,7 +42,7 @@ class _PartLimit(SizeLimit):
         return self._add_advice(f"allows {self.count_rows(sample):,}{beside}", sample)
 
     def _add_advice(self, finding: str, sample: Arrays) -> str:
-        advice = ". ".join(filter(None, [_suggest_integer_pixels(sample, self.dataset), self.advice]))
+        advice = _suggest_integer_pixels(sample, self.dataset) or self.advice
         return f"the limit of {self.max_bytes >> 20} MiB {finding}. {advice}"
 
 

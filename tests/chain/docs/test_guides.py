@@ -1,7 +1,7 @@
 """Runs the README's example, the tutorial, the guide to JSON projects and the entrant's pipeline, as written.
 
 Training and scoring the JSON project's model take a minute, so only the nightly run includes those steps.
-Otherwise an untrained model is submitted. The output shown in the guides is not compared.
+Otherwise an untrained model is submitted. Only the output in the contributor's guide is compared.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
-from tests.kit.pages import COMMAND, save_scripts
+from tests.kit.pages import COMMAND, find_missing, save_scripts
 from tests.kit.paths import ROOT
 from tests.kit.simnet.projects import TERMS
 from tests.kit.sizes import sizes
@@ -151,6 +151,15 @@ def run_script(name: str) -> dict:
                 sys.modules.pop(neighbour, None)
 
 
+def choose_project_as_contributor(capsys: pytest.CaptureFixture[str]) -> None:
+    """Run the one step of the contributor's guide that the tutorial lacks, and compare its output."""
+    steps = COMMAND.findall(read_section("contribute.md", "2. Choose a project"))
+    assert steps
+    for command, shown in steps:
+        run_command(command)
+        assert find_missing(shown, capsys.readouterr().out) == [], command
+
+
 def test_tutorial_leads_from_the_owners_module_to_a_champion_in_the_same_class(network, capsys):
     asyncio.run(open_example_project(network))
     keep_key(Path("network/development-owner.json"), ACCOUNTS[OWNER])
@@ -163,6 +172,8 @@ def test_tutorial_leads_from_the_owners_module_to_a_champion_in_the_same_class(n
     _devnet_up, *steps = COMMAND.findall(page)
     variables = {}
     for command, _shown in steps:
+        if command.startswith("zarathustra project pull"):
+            choose_project_as_contributor(capsys)
         if command.startswith("python "):
             variables |= run_script(command.removeprefix("python "))
         else:
@@ -173,18 +184,16 @@ def test_tutorial_leads_from_the_owners_module_to_a_champion_in_the_same_class(n
 
 
 @pytest.fixture
-def readme(network, monkeypatch):
-    """The README's files, and the three variables that a local network prints."""
-    save_network(replace(network, formats=OPT_IN_FORMATS), Path("all.json"))
-    for name, file in {"NETWORK": "all.json", "KEY_FILE": "key.json", "KEY_PASSWORD_FILE": "password"}.items():
-        monkeypatch.setenv(f"ZARATHUSTRA_{name}", file)
-    keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
-    save_scripts((ROOT / "README.md").read_text(encoding="utf-8"))
-
-
-@pytest.mark.usefixtures("readme")
-def test_readme_competition_opens_with_its_test_rows_hidden(network):
+def profile(network):
+    """An active profile, as after the tutorial's second step."""
     save_network(replace(network, formats=OPT_IN_FORMATS, upload_url=network.ipfs_api_url), Path("all.json"))
+    keep_key(Path("key.json"), ACCOUNTS[OWNER])
+    run_command("zarathustra config init owner --network all.json --key-file key.json --password-file password")
+
+
+@pytest.mark.usefixtures("profile")
+def test_example_competition_opens_with_its_test_rows_hidden():
+    save_scripts((ROOT / "examples/handwriting/README.md").read_text(encoding="utf-8"))
 
     variables = run_script("competition.py")
 
@@ -194,8 +203,10 @@ def test_readme_competition_opens_with_its_test_rows_hidden(network):
     assert len(public.training) + len(public.validation) == len(variables["train"]["label"])
 
 
-@pytest.mark.usefixtures("readme")
+@pytest.mark.usefixtures("profile")
 def test_readme_example_gives_the_owner_the_contributors_weights(capsys):
+    save_scripts((ROOT / "README.md").read_text(encoding="utf-8"))
+
     variables = run_script("market.py")
 
     assert "IMPROVED" in capsys.readouterr().out.splitlines()

@@ -9,6 +9,7 @@ import torch
 from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
+from zarathustra.converters.attribute_dicts import copy_strict_dicts, restore_attributes
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.patched_methods import rebind_functions
 from zarathustra.core.errors import Invalid
@@ -22,7 +23,9 @@ def copy_module(module: nn.Module) -> nn.Module:
     try:
         copies = _share_frozen_weights(module)
         with _DetachingCopies():
+            copy_strict_dicts(module, copies)
             copied = copy.deepcopy(module, copies)
+        restore_attributes(copies)
         rebind_functions(module, copies)
     except Exception as error:  # the user's attributes may raise anything
         why = f"the module cannot be copied: {summarize(error)}. Delete the attributes that `forward` does not need"

@@ -11,6 +11,8 @@ from torch import Tensor, nn
 from torch.func import functional_call
 from torch.nn import functional
 
+from zarathustra.converters.attribute_dicts import get_setting
+
 Forward = Callable[[Tensor], Tensor]
 Candidate = Callable[..., Tensor]  # takes the input, and the layer's parameters by name
 
@@ -25,7 +27,7 @@ def simplify(module: nn.Module) -> None:
     for part in module.modules():
         if next(part.children(), None) is None:
             part.forward = _find_equivalent_function(part) or part.forward
-        if hasattr(getattr(part, "config", None), "use_cache"):  # the whole sequence is traced at once
+        if get_setting(part, "use_cache"):  # the whole sequence is traced at once
             part.config.use_cache = False  # type: ignore[union-attr]
         if hasattr(part, "warn_if_padding_and_no_attention_mask"):  # it reads the tokens, but only to log a warning
             part.warn_if_padding_and_no_attention_mask = lambda *_: None  # type: ignore[assignment]

@@ -6,6 +6,7 @@ from typing import Any
 
 from torch.utils.data import ConcatDataset, Subset
 
+from zarathustra.converters.attribute_dicts import get_setting
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metrics import Metric
@@ -23,7 +24,7 @@ def infer_class_names(
 
 def _find_config_names(module: Any, count: int) -> Sequence[str]:
     """Return a transformers model's `config.id2label`, unless that has its default names or not `count` classes."""
-    labels = getattr(getattr(module, "config", None), "id2label", None)
+    labels = get_setting(module, "id2label")
     names = {str(number): str(name) for number, name in labels.items()} if isinstance(labels, dict) else {}
     numbers = [str(number) for number in range(count)]
     if names.keys() != set(numbers) or all(names[number] == f"LABEL_{number}" for number in numbers):

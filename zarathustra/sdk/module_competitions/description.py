@@ -4,6 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from zarathustra.converters.attribute_dicts import get_setting
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
@@ -50,7 +51,7 @@ def write_metadata(
 
 def _find_model_name(module: Any) -> str:
     """Return the name under which transformers has loaded a model, unless that is a local folder."""
-    name = str(getattr(getattr(module, "config", None), "name_or_path", None) or "")  # an attribute dict gives None
+    name = str(get_setting(module, "name_or_path") or "")
     return name if metadata.HUB_NAME.fullmatch(name) and not Path(name).exists() else ""
 
 

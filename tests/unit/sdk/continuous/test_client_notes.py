@@ -179,6 +179,33 @@ def test_module_with_any_config_is_converted_described_and_loaded(config):
     assert "# Linear(in_features=4" in find_source(owners)
 
 
+class StrictDict(dict):
+    __getattr__ = dict.__getitem__
+
+
+class OwnDict(dict):
+    def __init__(self, **items):
+        super().__init__(**items)
+        self.__dict__ = self
+
+
+@pytest.mark.parametrize("kind", [AttributeDict, StrictDict, OwnDict])
+def test_converted_module_computes_with_the_values_of_an_attribute_dict(kind):
+    class Scaled(nn.Linear):
+        def forward(self, x):
+            return super().forward(x) * getattr(self.config.head, "gain", 1.0)
+
+    owners = Scaled(4, 4)
+    owners.config = kind(head=kind(gain=3.0))
+
+    files = convert(owners)
+    load_weights(owners, *files)
+
+    assert torch.allclose(to_torch(*files)(X), owners(X), atol=1e-5)
+    assert "Scaled" in find_source(owners)
+    assert owners.config == {"head": {"gain": 3.0}}
+
+
 def test_attribute_dict_does_not_hide_the_config_of_an_inner_model():
     @dataclass
     class Config:

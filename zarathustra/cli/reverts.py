@@ -44,7 +44,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "PausedTooRecently": "Seven days must pass after a pause; the argument is the earliest time (Unix seconds).",
         "PausedUntil": "The guardian has paused new work until the time in the argument (Unix seconds).",
         "ProjectNotOpen": "The project has closed, or its baseline is still being scored. If it is new, wait with "
-        "`project watch --until-open`.",
+        "`project watch --until-open`. `project show` names a successor, if there is one.",
         "ProjectStillOpen": "The project is still open; it has to be closed first.",
         "RevealTooLate": "The deadline to reveal this submission has passed.",
         "SealedTooRecently": "The next operator set can be sealed from the block in the argument.",

@@ -82,6 +82,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "updates": (await list_updates(connection, project, Part())).items,
         "write_up": await read_write_up(connection, project, denylist),
         "cap_warnings": await read_contributor_warnings(connection, project),
+        "standard_error": await queries.read_baseline_error(connection, project.project_id),
         "sources": sources,
         "source_warnings": [warning for name, text in sources.items() for warning in check_encoding(name, text)],
         "predecessors": predecessors,

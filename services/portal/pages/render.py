@@ -14,6 +14,7 @@ from services.portal.pages.description import summarize
 from services.portal.pages.goal import find_goal
 from services.portal.pages.markdown import find_host
 from services.portal.pages.metric import find_metric
+from services.portal.pages.notes import render_note
 from services.portal.pages.schedule import find_next_date, list_dates
 from services.portal.projection.reads.offers import get_type
 from services.portal.projection.reads.story import explain_submission
@@ -75,6 +76,7 @@ class Renderer:
             duration=formatting.format_duration,
             short=shorten,
             host=find_host,
+            note=render_note,
             status=formatting.format_status,
             step=formatting.format_step,
             sentence=capitalize,

@@ -77,6 +77,7 @@ async def test_pages_apply_the_cap_with_withheld_rewards_and_warn_of_noise(tmp_p
 
     assert "0.4000 → 0.2000 earns up to 0.0564 ETH" in page  # 0.1488 × ln 4 + 0.1 − 0.25
     assert "needs loss 0.2879 or better" in page  # 0.8 × exp(−0.15 / 0.1488 − 0.014)
+    assert re.findall(r"noise is about ±([\d.]+)", page) == ["0.2333"]  # 0.4 × (1 − exp(−0.7 / 0.8))
     assert project["value_to_beat"] == pytest.approx(0.2879, abs=1e-4)
 
 

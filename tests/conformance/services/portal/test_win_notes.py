@@ -22,6 +22,8 @@ from zarathustra.signing.keys import EcdsaSecretKey
 
 ADA, OTHER = map(EcdsaSecretKey.from_int, (7, 8))
 PAGES = ("/projects/1", "/projects/1/submissions/7", "/feed.atom")
+LINK = '<a href="https://data.example" dir="ltr" rel="nofollow noopener noreferrer ugc">https://data.example</a>'
+MARKUP_ON_PAGE = escape(MARKUP).replace("https://data.example", LINK)
 
 
 def sign_note(index, text, time=1, key=ADA):
@@ -61,14 +63,17 @@ async def test_only_a_standing_winners_own_note_is_shown_and_stays_text(tmp_path
         serve_notes(relayer, note, sign_note(7, "Draft"), *forged)
         for path in PAGES:
             await site.wait_for(path, "Ada")
-            assert b"Forged" not in await site.wait_for(path, escape(MARKUP))
+            shown = escape(MARKUP) if path == "/feed.atom" else MARKUP_ON_PAGE
+            assert b"Forged" not in await site.wait_for(path, shown)
         assert "onerror" not in await read(site, "/projects/1/brief.md")
         denylist.write_text(f"file {note.write_up.cid}")
         await wait_until_gone(site, "onerror")
         assert "Draft" not in await read(site, PAGES[0])
 
-        serve_notes(relayer, sign_note(7, "Muon", 4))
+        serve_notes(relayer, sign_note(7, "Muon\nhttps://example.org/code", 4))
         await site.wait_for(PAGES[0], "Muon")
+        for path in PAGES[:2]:
+            assert b'Muon\n<a href="https://example.org/code"' in await site.wait_for(path, "Muon")
         known = len(chain.records)
         chain.mine([events.RewardReturned(1, 7, 1)])
         site.publish(chain.records[known:])
@@ -85,7 +90,7 @@ async def test_successors_show_the_notes_of_their_predecessors(tmp_path):
     ):
         serve_notes(relayer, note)
         for path in ("/projects/2", "/projects/3"):
-            assert b'href="/projects/1/submissions/7#note"' in await site.wait_for(path, escape(MARKUP))
+            assert b'href="/projects/1/submissions/7#note"' in await site.wait_for(path, MARKUP_ON_PAGE)
         denylist.write_text(f"file {note.write_up.cid}")
         await wait_until_gone(site, "onerror")
         assert "onerror" not in await read(site, "/projects/3")
@@ -97,6 +102,9 @@ async def test_page_and_brief_lead_a_newcomer_and_totals_include_withheld_reward
         for path in ("/projects/1", "/projects/1/brief.md"):
             for text in (",solvers] @ ", "config init --network", "account send", "read it without paying"):
                 await site.wait_for(path, text)
+        header, _, body = (await site.wait_for("/projects/1", "Get started")).partition(b'id="description"')
+        assert b'<a href="/projects/1#start">Get started</a>' in header
+        assert b'id="start"' in body
         await site.wait_for("/projects/1/manage", "of it is still withheld")
         for path in ("/", "/projects/1/manage"):
             assert "0.5 ETH" in (await read(site, path)).partition("Paid to winners")[2][:100]

@@ -1,4 +1,4 @@
-"""Hatch build hook: compiles the float32 kernels, and adds the type stubs for old import paths to wheels."""
+"""Hatch build hook: adds the listed files to packages, and the float32 kernels and old paths' type stubs to wheels."""
 
 import platform
 import subprocess
@@ -16,20 +16,31 @@ HAS_KERNELS = sys.platform == "linux" and platform.machine() in ("x86_64", "aarc
 
 class BuildHook(BuildHookInterface):  # type: ignore[type-arg]
     def dependencies(self) -> list[str]:
+        if self.target_name != "wheel" or not HAS_KERNELS:
+            return []
         project = tomllib.loads(Path(self.root, "pyproject.toml").read_text(encoding="utf-8"))
-        return list(project["dependency-groups"]["compiler"]) if HAS_KERNELS else []
+        return list(project["dependency-groups"]["compiler"])
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        self._compile_kernels(build_data)
         self._stubs = tempfile.TemporaryDirectory()
-        if version != "editable":
-            subprocess.run([sys.executable, "-m", "tools.stubs", self._stubs.name], cwd=self.root, check=True)
-            build_data["force_include"][str(Path(self._stubs.name, "zarathustra"))] = "zarathustra"
-            for library in Path(self.root).glob("zarathustra/scoring/float32/lib/kernels-*.so"):
-                build_data["force_include"][str(library)] = str(library.relative_to(self.root))
+        is_wheel = self.target_name == "wheel"
+        if is_wheel:
+            self._compile_kernels(build_data)
+        if version == "editable":
+            return
+        names = Path(self.root, "tools/packaged_files.txt").read_text(encoding="utf-8").splitlines()
+        build_data["force_include"] |= {name: name for name in names}
+        if is_wheel:
+            self._add_built_files(build_data["force_include"])
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._stubs.cleanup()
+
+    def _add_built_files(self, included: dict[str, str]) -> None:
+        subprocess.run([sys.executable, "-m", "tools.stubs", self._stubs.name], cwd=self.root, check=True)
+        included[str(Path(self._stubs.name, "zarathustra"))] = "zarathustra"
+        for library in Path(self.root).glob("zarathustra/scoring/float32/lib/kernels-*.so"):
+            included[str(library)] = str(library.relative_to(self.root))
 
     def _compile_kernels(self, build_data: dict[str, Any]) -> None:
         """Compile the kernels, for every kind of install.

@@ -5,13 +5,12 @@ name each file that git tracks. They are committed, because Docker and a ZIP dow
 """
 
 import subprocess
-import tomllib
 from pathlib import Path
 from typing import Final
 
 from tools.paths import ROOT
 
-HATCH_FILE: Final = "hatch.toml"
+PACKAGE_FILE: Final = "tools/packaged_files.txt"  # read by `build_hook.py` and the portal's `client_wheel.py`
 DOCKER_FILE: Final = "deploy/docker/Dockerfile.dockerignore"  # `.dockerignore` links to it, for the legacy builder
 
 # These are git pathspecs.
@@ -40,17 +39,15 @@ def main() -> None:
 
 def build_lists() -> dict[str, str]:
     """Return the up-to-date text of each file that has a list."""
-    settings, heading, _ = (ROOT / HATCH_FILE).read_text(encoding="utf-8").partition("\n[build]\n")
-    rows = "".join(f'    "{name}",\n' for name in _list_tracked(*IN_PACKAGES))
     return {
-        HATCH_FILE: f"{settings}{heading}only-include = [\n{rows}]\n",
+        PACKAGE_FILE: "".join(f"{name}\n" for name in _list_tracked(*IN_PACKAGES)),
         DOCKER_FILE: DOCKER_HEADER + "".join(f"!{name}\n" for name in _list_tracked(*IN_IMAGES)),
     }
 
 
 def read_packaged_files(root: Path = ROOT) -> list[Path]:
     """Return the files that packages may contain, relative to `root`."""
-    return list(map(Path, tomllib.loads((root / HATCH_FILE).read_text(encoding="utf-8"))["build"]["only-include"]))
+    return list(map(Path, (root / PACKAGE_FILE).read_text(encoding="utf-8").splitlines()))
 
 
 def _list_tracked(*pathspecs: str) -> list[str]:

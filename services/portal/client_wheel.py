@@ -64,7 +64,7 @@ class ClientWheel:
 def build_wheel(root: Path = ROOT) -> bytes:
     """Return the client wheel. The same files give the same bytes, so replicas agree."""
     config = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))
-    found = _list_installed() if root == PORTAL else _list_checkout(root)
+    found = _list_installed() if root == PORTAL else _list_checkout(root, config)
     files = {
         name: path.read_bytes()
         for name, path in sorted(found)
@@ -84,11 +84,11 @@ def _list_installed() -> Iterator[tuple[str, Path]]:
     return ((path.relative_to(PACKAGE.parent).as_posix(), path) for path in PACKAGE.rglob("*"))
 
 
-def _list_checkout(root: Path) -> Iterator[tuple[str, Path]]:
+def _list_checkout(root: Path, config: Mapping[str, Any]) -> Iterator[tuple[str, Path]]:
     """Yield the listed files with their names in a wheel. A checkout may also hold a user's keys and test sets."""
-    build = tomllib.loads((root / "hatch.toml").read_text(encoding="utf-8"))["build"]
-    moved = build["targets"]["wheel"]["sources"]
-    for name in (*build["only-include"], *(path.relative_to(root).as_posix() for path in root.glob(KERNELS))):
+    listed = (root / "tools/packaged_files.txt").read_text(encoding="utf-8").splitlines()
+    moved = config["tool"]["hatch"]["build"]["targets"]["wheel"]["sources"]
+    for name in (*listed, *(path.relative_to(root).as_posix() for path in root.glob(KERNELS))):
         source = next((folder for folder in moved if name.startswith(f"{folder}/")), "")
         yield moved.get(source, "") + name.removeprefix(source), root / name
 

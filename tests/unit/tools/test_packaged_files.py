@@ -13,6 +13,7 @@ from hatchling.builders.wheel import WheelBuilder
 
 from services.portal.client_wheel import build_wheel
 from tools.chart_package import package_chart
+from tools.kernels import LIBRARIES
 from tools.packaged_files import DOCKER_FILE, build_lists, read_packaged_files
 from tools.paths import ROOT
 
@@ -52,10 +53,19 @@ def test_source_package_has_every_listed_file_and_no_stray(clone, tmp_path):
     assert list_strays(names) == []
 
 
-def test_wheel_has_no_stray(clone):
-    names = [file.distribution_path for file in WheelBuilder(str(clone)).recurse_included_files()]
+def test_wheel_has_no_stray(clone, tmp_path):
+    if LIBRARIES.exists():  # saves compiling them again
+        shutil.copytree(LIBRARIES, clone / LIBRARIES.relative_to(ROOT))
+    names = ZipFile(*WheelBuilder(str(clone)).build(directory=str(tmp_path), versions=["standard"])).namelist()
+    assert len(names) == len(set(names))
     assert {"zarathustra/bus/topics.yaml", "zarathustra/network/deploy/compose/Caddyfile"} <= set(names)
     assert list_strays(names) == []
+
+
+def test_editable_wheel_has_no_copy_of_the_code(tmp_path):
+    names = ZipFile(*WheelBuilder(str(ROOT)).build(directory=str(tmp_path), versions=["editable"])).namelist()
+    assert "_zarathustra_avs.pth" in names
+    assert [name for name in names if name.endswith(".py")] == []
 
 
 def test_wheel_that_a_portal_serves_from_a_clone_has_no_stray(clone):

@@ -1,4 +1,4 @@
-"""The few commands that each role needs, which --help shows before all others."""
+"""The few commands that each role needs, which --help shows after the list of commands."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -62,10 +62,17 @@ FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = {
 
 
 class FirstStepsGroup(SectionedGroup):
-    """A command group whose --help starts with its share of the first steps. The top level shows all of them."""
+    """A command group whose --help has its commands, its share of the first steps, and then its options.
 
-    def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        super().format_help_text(ctx, formatter)
+    The top level shows all steps.
+    """
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        self.format_commands(ctx, formatter)
+        self._format_first_steps(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)  # a group's own method would list the commands again
+
+    def _format_first_steps(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         prefix = f"{self.name} " if ctx.parent else ""
         for title, steps in FIRST_STEPS.items():
             if own := {step.removeprefix(prefix): text for step, text in steps.items() if step.startswith(prefix)}:

@@ -27,7 +27,7 @@ def test_each_listed_command_exists_and_its_summary_matches_its_help(name: str) 
 
 
 @pytest.mark.parametrize("step", [step for steps in FIRST_STEPS.values() for step in steps])
-def test_help_starts_with_steps_that_their_commands_can_parse(step: str) -> None:
+def test_help_has_steps_that_their_commands_can_parse(step: str) -> None:
     assert step in cli.get_help(click.Context(cli)).partition("Options:")[0]
     group, name, *words = shlex.split(step.replace("\\\n", ""))
     command = cli.commands[group].commands[name]
@@ -62,9 +62,17 @@ def test_hosts_step_creates_a_hidden_test_set_and_a_prize(tmp_path: Path, monkey
         ("submission", "dry-run submit dry-run submit list"),
     ],
 )
-def test_group_help_starts_with_its_own_steps(group: str, steps: str) -> None:
-    start = CliRunner().invoke(cli, [group, "--help"]).output.partition("Options:")[0]
-    assert re.findall("(?m)^  ([a-z-]+)", start) == steps.split()
+def test_group_help_has_its_own_steps(group: str, steps: str) -> None:
+    before_options = CliRunner().invoke(cli, [group, "--help"]).output.partition("Options:")[0]
+    assert re.findall("(?m)^  ([a-z-]+)", before_options.partition("\nTo ")[2]) == steps.split()
+
+
+@pytest.mark.parametrize("path", [[], ["project"], ["submission"]])
+def test_help_lists_every_command_before_the_first_steps(path: list[str]) -> None:
+    group = cli.commands[path[0]] if path else cli
+    before_steps, found, _ = CliRunner().invoke(cli, [*path, "--help"]).output.partition("\nTo ")
+    assert found
+    assert set(group.list_summaries()) <= set(re.findall("(?m)^  ([a-z-]+)", before_steps))
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from math import prod
-from typing import Any, Final
+from typing import Any, Final, TypedDict, cast
 
 import numpy as np
 import torch
@@ -33,12 +33,31 @@ TOLERANCE: Final = 2e-4  # relative to an output's largest value
 WIDER: Final = 10  # times the example's range, so that a probe also reaches limits such as those of `clamp`
 FORWARD: Final = "__call__"
 
-Probe = dict[str, Any]
+
+class Call(TypedDict):
+    """A call to a module or one of its layers, as JSON."""
+
+    layer: str  # its path in the module; "" for the module itself
+    method: str
+    arguments: Any  # the positional and keyword arguments, with each tensor replaced by its type, shape and range
 
 
-def observe_calls(caller: nn.Module, batch: Sequence[Tensor]) -> list[Probe]:
+class Output(TypedDict):
+    """A sample of an output tensor, and the largest deviation from it that rounding can explain."""
+
+    values: list[float]
+    tolerance: float
+
+
+class Probe(Call):
+    """A call with the outputs that the owner's class gave, by their path in the result."""
+
+    outputs: dict[str, Output]
+
+
+def observe_calls(caller: nn.Module, batch: Sequence[Tensor]) -> list[Call]:
     """Describe the outermost calls that a view of a module makes to that module or its layers."""
-    copy, running, calls = copy_for_evaluation(caller), list[str](), dict[str, Probe]()
+    copy, running, calls = copy_for_evaluation(caller), list[str](), dict[str, Call]()
 
     def enter(path: str, _layer: nn.Module, args: Any, kwargs: Any) -> None:
         if not running and path not in calls:
@@ -56,28 +75,28 @@ def observe_calls(caller: nn.Module, batch: Sequence[Tensor]) -> list[Probe]:
     return list(calls.values())
 
 
-def describe_call(layer: str, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Probe:
+def describe_call(layer: str, method: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Call:
     return {"layer": layer, "method": method, "arguments": _describe((args, kwargs))}
 
 
-def record_probes(module: nn.Module, weights: Sequence[StateTensor], calls: Sequence[Probe]) -> str:
+def record_probes(module: nn.Module, weights: Sequence[StateTensor], calls: Sequence[Call]) -> str:
     """Return the calls with their outputs and tolerances as JSON, without those that fail on seeded inputs."""
-    seeded, probes = copy_with_seeded_weights(module, weights), []
+    seeded, probes = copy_with_seeded_weights(module, weights), list[Probe]()
     jittered = perturb(seeded, [weight.name for weight in weights], JITTER)
-    wider_calls = [wider for call in calls if (wider := _widen(call)) != call]
+    wider_calls: list[Call] = [wider for call in calls if (wider := _widen(call)) != call]
     for call in [*calls, *wider_calls][:MAX_PROBES]:
         with suppress(Exception):  # the owner's code may raise anything
-            outputs, nearby = {}, _run(jittered, call)
+            outputs, nearby = dict[str, Output](), _run(jittered, call)
             for name, values in _run(seeded, call).items():
                 tolerance = TOLERANCE * np.abs(values).max() + np.abs(values - nearby[name]).max()
                 outputs[name] = {"values": values.tolist(), "tolerance": float(tolerance)}
-            probes.append(call | {"outputs": outputs})
+            probes.append(Probe(**call, outputs=outputs))
     return json.dumps(probes, separators=(",", ":"))
 
 
-def fails_probes(module: nn.Module, weights: Sequence[StateTensor], probes: Sequence[Any]) -> bool:
+def fails_probes(module: nn.Module, weights: Sequence[StateTensor], probes: Sequence[object]) -> bool:
     """Return whether a module with the project's fixed state returns other outputs. Calls that fail are skipped."""
-    for probe in probes[:MAX_PROBES]:
+    for probe in cast("Sequence[Probe]", probes[:MAX_PROBES]):
         with suppress(Exception):  # the probe is untrusted, and the module may raise anything
             found = _run(copy_with_seeded_weights(module, weights), probe)
             for name in found.keys() & probe["outputs"].keys():  # a library's versions differ in optional outputs
@@ -133,16 +152,16 @@ def _build(described: Any, floats: torch.dtype, sizes: list[int]) -> Any:
     return described
 
 
-def _run(module: nn.Module, probe: Probe) -> dict[str, Array]:
-    """Make a probe's call on a copy of the module, and return a sample of each output."""
-    args, kwargs = _build(probe["arguments"], get_float_type(module), [])
+def _run(module: nn.Module, call: Call) -> dict[str, Array]:
+    """Make a call on a copy of the module, and return a sample of each output."""
+    args, kwargs = _build(call["arguments"], get_float_type(module), [])
     takes_only_tensors = args and not kwargs and all(isinstance(argument, Tensor) for argument in args)
-    if probe["method"] != FORWARD and not takes_only_tensors:  # or an owner could call `save_pretrained` on any path
+    if call["method"] != FORWARD and not takes_only_tensors:  # or an owner could call `save_pretrained` on any path
         raise ValueError("a probe may pass only tensors to a method")
     with torch.random.fork_rng(devices=[]), torch.set_grad_enabled(True):
         torch.default_generator.manual_seed(0)
-        layer = copy_module(module).get_submodule(probe["layer"])
-        return dict(_sample_outputs(getattr(layer, probe["method"])(*args, **kwargs), ""))
+        layer = copy_module(module).get_submodule(call["layer"])
+        return dict(_sample_outputs(getattr(layer, call["method"])(*args, **kwargs), ""))
 
 
 def _sample_outputs(result: Any, path: str) -> Iterator[tuple[str, Array]]:

@@ -55,6 +55,17 @@ class Solution:
         return np.arange(len(self.ids)) if self.usage is None else np.flatnonzero(self.usage != IGNORED)
 
 
+@dataclass(frozen=True)
+class _Roles:
+    """The columns of a solution file by their purpose, with the names that the file uses."""
+
+    ids: tuple[str, ...]
+    targets: Sequence[str]
+    weight: str | None
+    usage: str | None
+    unused: Sequence[str]
+
+
 def read_solution(
     source: Path | Any,
     *,
@@ -70,40 +81,67 @@ def read_solution(
     """
     needed = [*id_columns, *targets, *filter(None, [weight])]
     raw = source if isinstance(source, RawTable) else _load(source, needed)
-    names = raw.cells.column_names
-    id_columns, weight = tuple(find_column(one, names) for one in id_columns), weight and find_column(weight, names)
-    usage_column = _find_usage_column(raw, [name for name in names if name not in (*targets, *id_columns, key)])
-    roles = [*id_columns, *filter(None, [weight, usage_column])]
-    roles += [name for name in names if key and fold_name(name) == fold_name(key) and name not in id_columns]
-    targets = [find_column(name, names) for name in targets] or _list_targets(names, roles)
-    if len({*roles, *targets}) < len(roles) + len(targets):
-        why = "a column is named twice among --id, --target, --extra-target, --weight, --group and --time"
-        raise Invalid(Reason.BAD_SETTING, why)
-    ids, usage = read_distinct_ids(raw, id_columns), _read_usage(raw, usage_column) if usage_column else None
-    chosen = replace(raw, cells=raw.cells.select([*targets, *filter(None, [weight])]))
-    mark = infer_decimal_mark(raw, [*id_columns, key or ""])
-    table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=mark)
-    unused = [name for name in names if name not in (*roles, *targets, *INDEX_COLUMNS)]
-    for name in chosen.cells.column_names:
+    roles = _assign_roles(raw, id_columns=id_columns, targets=targets, weight=weight, key=key)
+    ids = read_distinct_ids(raw, roles.ids)
+    usage = _read_usage(raw, roles.usage) if roles.usage else None
+
+    value_columns = [*roles.targets, *filter(None, [roles.weight])]
+    table = parse_columns(
+        replace(raw, cells=raw.cells.select(value_columns)),
+        {roles.weight: "number"} if roles.weight else {},
+        decimal=decimal,
+        default=infer_decimal_mark(raw, [*roles.ids, key or ""]),
+    )
+    for name in value_columns:
         if name not in table.columns or table.columns[name].ndim > 1 or name in table.dates:
             raise refuse(f"the column {name!r} must hold one number or class in each row")
-        is_gap = ~is_present(table.columns[name]) & (True if usage is None else usage != IGNORED)
-        if is_gap.any():
-            raise refuse(f"line {raw.lines[is_gap.argmax()]}: {name!r} is empty. Fill it in, or remove the row")
+        _require_filled(raw, name, table.columns[name], usage)
+
+    notes = dict(table.notes)
+    if roles.unused:
+        notes["unused in the solution"] = join_names(roles.unused)
     order = np.array(sorted(range(len(ids)), key=lambda row: sha256(ids[row].encode()).digest()))
     return Solution(
-        id_columns=id_columns,
+        id_columns=roles.ids,
         ids=[ids[row] for row in order],
-        labels={name: table.columns[name][order] for name in targets},
-        weights=table.columns[weight][order] if weight else None,
+        labels={name: table.columns[name][order] for name in roles.targets},
+        weights=table.columns[roles.weight][order] if roles.weight else None,
         usage=None if usage is None else usage[order],
         positions=order,
         raw=raw,
-        notes={**table.notes, **({"unused in the solution": join_names(unused)} if unused else {})},
+        notes=notes,
         has_doubtful_commas=any(
-            "," in one.text and "%" not in one.text and not one.is_plain for one in table.ambiguous.values()
+            "," in cell.text and "%" not in cell.text and not cell.is_plain for cell in table.ambiguous.values()
         ),
     )
+
+
+def _assign_roles(
+    raw: RawTable, *, id_columns: Sequence[str], targets: Sequence[str], weight: str | None, key: str | None
+) -> _Roles:
+    """Find the named columns in the file, and infer the others. Raises Invalid if a column has two roles."""
+    names = raw.cells.column_names
+    ids = tuple(find_column(name, names) for name in id_columns)
+    weight = find_column(weight, names) if weight else None
+    usage = _find_usage_column(raw, [name for name in names if name not in (*targets, *ids, key)])
+    keys = [name for name in names if key and fold_name(name) == fold_name(key) and name not in ids]
+    non_targets = [*ids, *filter(None, [weight, usage]), *keys]
+    targets = [find_column(name, names) for name in targets] or _list_targets(names, non_targets)
+    assigned = [*non_targets, *targets]
+    if len(set(assigned)) < len(assigned):
+        why = "a column is named twice among --id, --target, --extra-target, --weight, --group and --time"
+        raise Invalid(Reason.BAD_SETTING, why)
+    unused = [name for name in names if name not in (*assigned, *INDEX_COLUMNS)]
+    return _Roles(ids, targets, weight, usage, unused)
+
+
+def _require_filled(raw: RawTable, name: str, values: Array, usage: Array | None) -> None:
+    """Raise Invalid if a column is empty in a row that is not ignored."""
+    is_gap = ~is_present(values)
+    if usage is not None:
+        is_gap &= usage != IGNORED
+    if is_gap.any():
+        raise refuse(f"line {raw.lines[is_gap.argmax()]}: {name!r} is empty. Fill it in, or remove the row")
 
 
 def _load(source: Path | Any, needed: Sequence[str]) -> RawTable:

@@ -30,7 +30,7 @@ def convert_with_notes(
     view: nn.Module, example: Sequence[Any], *, method: str, inputs: int, formats: Sequence[str] = MODULE_FORMATS
 ) -> ConvertedModule:
     """Convert a module, or a view of it from `replace_forward`, which may pass its first `inputs` to a `method`."""
-    module, notes = _restore_forward(view), {}
+    module, notes = _get_original_module(view), {}
     if type(module) is not type(view):
         notes[CALL_NOTE] = "custom"
     if adapter := describe_adapter(module):
@@ -61,12 +61,16 @@ def get_method_name(call: object) -> str:
     return call if isinstance(call, str) else ""
 
 
-def _restore_forward(view: nn.Module) -> nn.Module:
-    """Undo `replace_forward`, each use of which adds a subclass."""
-    kind = type(view)
-    while kind.__call__.__module__ == replace_forward.__module__:
-        kind = kind.__bases__[0]
-    return view if kind is type(view) else view_as(view, kind)
+def _get_original_module(view: nn.Module) -> nn.Module:
+    """Return the module with the owner's own class and `forward`, sharing the view's weights.
+
+    Each use of `replace_forward` derives a subclass whose `__call__` is defined in that function's file. The first
+    base class with another `__call__` is therefore the owner's.
+    """
+    own_class = type(view)
+    while own_class.__call__.__module__ == replace_forward.__module__:
+        own_class = own_class.__bases__[0]
+    return view if own_class is type(view) else view_as(view, own_class)
 
 
 def _add_notes(converted: ConvertedModule, notes: dict[str, str]) -> ConvertedModule:

@@ -54,38 +54,60 @@ def advise(
     """Estimate the smallest score improvement that a project's evaluations detect, and suggest better settings.
 
     The suggestions are a different threshold for winning, or more test batches (rounds). More rounds are not suggested
-    if the rounds divide up a fixed data set. `neighbour` holds the scores, on the same rounds, of a model that makes
-    errors similar to those of `champion`. `engine` is the architecture's scoring engine.
+    if the rounds divide up a fixed data set.
+
+    Args:
+        evaluator: The project's evaluator file.
+        drawn: All of the baseline's sampled rounds, from which the skew and the range of losses are measured.
+        champion: The baseline's rounds that simulated challengers are compared with.
+        neighbour: The scores, on the same rounds, of a model that makes errors similar to those of `champion`.
+        rule: The project's current rule for winning.
+        engine: The architecture's scoring engine.
     """
-    samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
+    samples, best, can_add_rounds = _read_evaluator(evaluator, engine, rule.rounds)
+    detects_gain = _build_detector(evaluator, champion, neighbour, rule, best)
+    tried_gains = (Micro(rule.min_gain * 2**doublings) for doublings in DOUBLINGS)
+    found_gain = next((gain for gain in tried_gains if detects_gain(gain, rule)), None)
+
+    suggested_rounds = suggested_samples = None
+    if can_add_rounds and (needed_rounds := _find_rounds(detects_gain, rule, samples)):
+        suggested_rounds = min(needed_rounds, MAX_ROUNDS)
+        # Larger rounds make up for those above the limit.
+        suggested_samples = min(samples * ceil(needed_rounds / suggested_rounds), MAX_SAMPLES)
+    return Advice(
+        found_gain=found_gain,
+        min_gain=None if found_gain is None else _fit_min_gain(detects_gain, rule, found_gain),
+        rounds=suggested_rounds,
+        samples=suggested_samples,
+        skew=measure_skew(drawn),
+        loss_range=find_loss_range(drawn),
+    )
+
+
+def _build_detector(
+    evaluator: bytes, champion: Pool, neighbour: ModelRun | None, rule: Rule, best: Micro
+) -> Callable[[Micro, Rule], bool]:
+    """Return a function that tells whether a simulated challenger with some gain usually wins under some rule."""
     other = champion if neighbour is None else Pool.of([neighbour])
-    with_goal = describe_evaluator(evaluator) if rule.is_worst_half else None
-    is_scaled_mean = not with_goal and other.losses is None and find_score_scale(evaluator)
+    goal_measure = describe_evaluator(evaluator) if rule.is_worst_half else None
+    is_scaled_mean = not goal_measure and other.losses is None and find_score_scale(evaluator)
     if is_scaled_mean and other.scores.mean() < champion.scores.mean() < 0:
         # A trained model's neighbour can be far worse, and its scores then vary far more than a real challenger's.
         shrunk = other.scores * champion.scores.mean() / other.scores.mean()
         other = replace(other, scores=shrunk.astype(other.scores.dtype))
 
-    def detects_gain(gain: Micro, rule: Rule) -> bool:
-        if with_goal:
-            challenger = simulate_challenger(with_goal, champion, other, gain)
-            return challenger is not None and estimate_promotion_probability(champion, challenger, rule) >= USUAL
+    def simulate(gain: Micro) -> Pool | None:
+        if goal_measure:
+            return simulate_challenger(goal_measure, champion, other, gain)
         score = float(champion.scores.mean()) + gain
-        return (champion.losses is None or score < best) and (
-            estimate_promotion_probability(champion, other.lift(score, best), rule) >= USUAL
-        )
+        is_possible = champion.losses is None or score < best
+        return other.lift(score, best) if is_possible else None
 
-    found = next((gain for gain in (Micro(rule.min_gain << n) for n in DOUBLINGS) if detects_gain(gain, rule)), None)
-    drawn_rounds = _find_rounds(detects_gain, rule, samples) if has_more else None
-    rounds = drawn_rounds and min(drawn_rounds, MAX_ROUNDS)
-    return Advice(
-        found_gain=found,
-        min_gain=found and _fit_min_gain(detects_gain, rule, found),
-        rounds=rounds,
-        samples=drawn_rounds and rounds and min(samples * ceil(drawn_rounds / rounds), MAX_SAMPLES),
-        skew=measure_skew(drawn),
-        loss_range=find_loss_range(drawn),
-    )
+    def detects_gain(gain: Micro, tried_rule: Rule) -> bool:
+        challenger = simulate(gain)
+        return challenger is not None and estimate_promotion_probability(champion, challenger, tried_rule) >= USUAL
+
+    return detects_gain
 
 
 def simulate_challenger(measure: Measure, champion: Pool, other: Pool, gain: Micro) -> Pool | None:

@@ -186,27 +186,43 @@ def _describe_commitment(terms: Terms, rules: Rules) -> str:
 def _list_warnings(report: CheckReport) -> list[str]:
     """Return a project's warnings, such as too little time, expensive fees, or estimates for another baseline."""
     project, terms, tried = report.project, report.project.terms, report.tried
-    if not isinstance(tried, CompetitionPreflight):
-        return [*project.warnings, *(tried.warnings if isinstance(tried, Preflight) else ())]
+    if isinstance(tried, Reason):  # nothing was scored
+        return list(project.warnings)
+    if isinstance(tried, Preflight):  # a continuous project
+        return [*project.warnings, *tried.warnings]
     warnings = project.warnings + check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         warnings.append(
             "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
         )
-    estimate = project.spec.metadata.baseline_score
-    loss = compute_loss(project.measure, tried.test_score)
-    low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
-    # A module's estimate comes from the test set itself, and is only rounded, by less than the margin of a proof.
-    plausible = low + (project.spec.metadata.margin or 0) if project.spec.has_own_module else MAX_LOSS_RATIO * low
-    if high > plausible + MIN_FULL_GAIN:
-        loss = Micro(int(float(f"{loss:.3g}")))  # the exact score on the hidden rows must not be published
-        has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not terms.is_class
-        in_terms = f", and baseline_loss = {loss / ONE:.6f} in terms.toml" if has_prize else ""
-        warnings.append(
-            "The baseline scores differently than `project init` estimated. If you have replaced it, set "
-            f'"baselineScore": {(project.measure.best or 0) - loss} in metadata.json{in_terms}.'
-        )
+    if _differs_from_estimate(project, tried.test_score):
+        warnings.append(_describe_new_estimate(project, tried.test_score))
     return warnings
+
+
+def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:
+    """Return whether the baseline's score is so far from the metadata's estimate that it must be another model."""
+    metadata = project.spec.metadata
+    if metadata.baseline_score is None:
+        return False
+    measured, estimated = (compute_loss(project.measure, score) for score in (test_score, metadata.baseline_score))
+    lower, higher = sorted((measured, estimated))
+    # A module's estimate comes from the test set itself, and is only rounded, by less than the margin of a proof.
+    highest_plausible = lower + (metadata.margin or 0) if project.spec.has_own_module else MAX_LOSS_RATIO * lower
+    return higher > highest_plausible + MIN_FULL_GAIN
+
+
+def _describe_new_estimate(project: LocalProject, test_score: Micro) -> str:
+    """Tell the owner which values to set after replacing the baseline."""
+    loss = compute_loss(project.measure, test_score)
+    rounded_loss = int(float(f"{loss:.3g}"))  # the exact score on the hidden rows must not be published
+    rounded_score = (project.measure.best or 0) - rounded_loss
+    has_prize = (project.measure.is_plain_gain or project.spec.has_own_module) and not project.terms.is_class
+    in_terms = f", and baseline_loss = {rounded_loss / ONE:.6f} in terms.toml" if has_prize else ""
+    return (
+        "The baseline scores differently than `project init` estimated. If you have replaced it, set "
+        f'"baselineScore": {rounded_score} in metadata.json{in_terms}.'
+    )
 
 
 def _describe_artefacts(project: LocalProject) -> dict[str, str]:

@@ -30,7 +30,14 @@ FENCED = re.compile(r"^ *(`{3,}).*?^ *\1$", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`]*`")
 HEADING = re.compile(r"^#{1,6} +(.+?) *$", re.MULTILINE)
 TARGET = re.compile(r"""(?:\]\(|^\[[^\]\n]+\]: +|\b(?:href|src)=")([^\s)"]+)""", re.MULTILINE)
+EXPLICIT_ANCHOR = re.compile(r'<a id="([\w-]+)">')
 PAGE = re.compile(r"(?<![\w-])docs/[\w/.-]+\.md\b(?:#[\w-]+)?")
+# The pages outside `docs`, such as SECURITY.md and the services' READMEs.
+OTHER_PAGE = re.compile(
+    rf"(?<![\w/.-])(?:(?:{'|'.join(FOLDERS)})/(?:[\w-]+/)*README|SECURITY|CHANGELOG|CONTRIBUTING)\.md\b(?:#[\w-]+)?"
+)
+SHIPPED = ("zarathustra/", "services/", "deploy/", "devnet/", "contracts/src/", "examples/square/", "compose.yaml")
+RELEASED_PAGES = ROOT / "tests" / "golden" / "released_pages.txt"
 
 
 def list_files() -> list[str]:
@@ -57,10 +64,12 @@ def read_tracked(pattern: str) -> Iterator[tuple[str, str]]:
 
 
 def list_anchors(text: str) -> set[str]:
-    """Return the anchors that GitHub gives to the headings of a Markdown text."""
-    headings = (re.sub(r"\]\([^)]*\)", "", heading) for heading in HEADING.findall(FENCED.sub("", text)))
+    """Return the anchors that GitHub gives to the headings of a Markdown text, and those that it sets in HTML."""
+    prose = FENCED.sub("", text)
+    headings = (re.sub(r"\]\([^)]*\)", "", heading) for heading in HEADING.findall(prose))
     counts = Counter(re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings)
-    return {f"{slug}-{repeat}" if repeat else slug for slug, count in counts.items() for repeat in range(count)}
+    slugs = {f"{slug}-{repeat}" if repeat else slug for slug, count in counts.items() for repeat in range(count)}
+    return slugs | set(EXPLICIT_ANCHOR.findall(CODE.sub("", prose)))
 
 
 def list_links(text: str) -> list[str]:
@@ -87,6 +96,21 @@ def test_pages_named_in_any_file_exist_with_their_headings() -> None:
     pages = {(name, page) for name, text in read_tracked("*") for page in PAGE.findall(text)}
     broken = {f"{name}: {page}" for name, page in pages if not resolves(page, ROOT / "README.md")}
     assert not broken, "\n".join(sorted(broken))
+
+
+def test_pages_that_any_release_names_still_exist() -> None:
+    """Users still follow old alerts and generated files. If a page or heading moves, leave a pointer in its place."""
+    pages = RELEASED_PAGES.read_text(encoding="utf-8").split()
+    assert [page for page in pages if not resolves(page, ROOT / "README.md")] == []
+
+
+def test_pages_that_the_product_names_are_listed_for_later_releases() -> None:
+    shipped = {name: text for name, text in read_tracked("*") if name.startswith(SHIPPED)}
+    texts = [text for name, text in shipped.items() if not name.endswith((".md", ".dockerignore"))]
+    named = {page for text in texts if ".md" in text for page in PAGE.findall(text) + OTHER_PAGE.findall(text)}
+    assert "docs/guides/runbooks.md#servicedown" in named
+    unlisted = named - set(RELEASED_PAGES.read_text(encoding="utf-8").split())
+    assert not unlisted, f"add to {RELEASED_PAGES.name}: {sorted(unlisted)}"
 
 
 def test_anchors_drop_punctuation_and_number_repeated_headings() -> None:

@@ -5,10 +5,12 @@ A competition's evaluator contains no code and its engine is bit-exact, so this 
 
 import asyncio
 from collections.abc import Sequence
+from hashlib import sha256
 from typing import Final
 
 import numpy as np
 
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores, compute_holdout_gain
@@ -34,6 +36,8 @@ from zarathustra.wire.evaluator import EvaluateResult
 NO_TEST_SET: Final = "the evaluator declares no hidden test set"
 UNDECLARED: Final = "the test set is not what the evaluator declares"
 
+_scored_baselines: Final = BoundedDict[tuple[bytes, ...], None](16)
+
 
 async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
     """Score each model in `challengers` against a competition's baseline model on the test set, locally.
@@ -45,7 +49,20 @@ async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Seq
     Retry(SANDBOX_UNAVAILABLE) if this machine fails the scoring engine's self-test.
     """
     await asyncio.to_thread(validate_test_set, artefacts, test_set)
-    return await score_as_operators(artefacts, test_set, challengers)
+    scores = await score_as_operators(artefacts, test_set, challengers)
+    _scored_baselines[await asyncio.to_thread(_hash_inputs, artefacts, test_set)] = None
+    return scores
+
+
+async def validate_baseline_once(artefacts: Artefacts, test_set: bytes) -> None:
+    """Raise like `score_test_set`, unless this process has scored these files already, which can take minutes."""
+    if await asyncio.to_thread(_hash_inputs, artefacts, test_set) not in _scored_baselines:
+        await score_test_set(artefacts, test_set)
+
+
+def _hash_inputs(artefacts: Artefacts, test_set: bytes) -> tuple[bytes, ...]:
+    files = (artefacts.architecture, artefacts.evaluator, artefacts.parameters, artefacts.base, test_set)
+    return tuple(sha256(file).digest() for file in files)
 
 
 async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:

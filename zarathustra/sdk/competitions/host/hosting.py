@@ -20,7 +20,7 @@ from zarathustra.sdk.competitions.host.releasing import Release
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
 from zarathustra.sdk.competitions.network_rules import count_open_blocks, get_newest_release
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
-from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.sdk.evaluation.holdout import validate_baseline_once
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.polling import wait_for_time
@@ -29,9 +29,8 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads, require_upload_format
 
-OPERATOR_BYTES_PER_SECOND: Final = (
-    10_000_000 // 8
-)  # the slowest link between operators that a large test set allows for
+# The slowest link between operators that a large test set allows for
+OPERATOR_BYTES_PER_SECOND: Final = 10_000_000 // 8
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
@@ -104,7 +103,7 @@ async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -
     if not test_set:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares a hidden test set, but none was given")
     validate_release_key(artefacts, test_set)
-    await score_test_set(artefacts, test_set)
+    await validate_baseline_once(artefacts, test_set)
 
 
 def validate_release_key(artefacts: Artefacts, test_set: bytes) -> None:

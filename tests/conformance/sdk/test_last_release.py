@@ -56,7 +56,14 @@ EXCEPTIONS: dict[str, str] = {
             *(f"argument_is_named_in_a_dict_a_closure_or_a_tuple[{case}]" for case in ("top", "cap", "bounds")),
         )
     },
+    **{
+        f"tests/unit/cli/test_program.py::test_group_help_starts_with_its_own_steps[{case}": (
+            "It expects the recipes of `--help` before the commands. They now follow them."
+        )
+        for case in ("project-steps0]", "submission-dry-run")  # FAILED_TEST ends a name at its first space
+    },
 }
+RELEASED_SETTINGS = "released.toml"
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
 
 
@@ -66,6 +73,7 @@ def checkout(tmp_path_factory) -> Path:
     if not has_commit(LAST_RELEASE):
         pytest.skip(f"this copy lacks the git history with the last release, {LAST_RELEASE}")
     folder = extract_paths(LAST_RELEASE, tmp_path_factory.mktemp("release"), "tests", "pyproject.toml")
+    (folder / "pyproject.toml").rename(folder / RELEASED_SETTINGS)  # for pytest; the client wheel needs today's
     for path in ROOT.iterdir():
         if path.name != ".git" and not (folder / path.name).exists():
             (folder / path.name).symlink_to(path)
@@ -75,7 +83,16 @@ def checkout(tmp_path_factory) -> Path:
 @pytest.mark.parametrize("suite", SUITES)
 def test_released_tests_pass_except_for_the_listed_ones(suite, checkout, tmp_path):
     options = ["-q", "--tb=short", "--color=no", "--continue-on-collection-errors", "-p", "no:cacheprovider"]
-    command = [sys.executable, "-m", "pytest", *options, f"--basetemp={tmp_path}", *SUITES[suite]]
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-c",
+        RELEASED_SETTINGS,
+        *options,
+        f"--basetemp={tmp_path}",
+        *SUITES[suite],
+    ]
     environment = os.environ | {"PYTHONPATH": str(checkout)}
 
     run = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)  # noqa: S603

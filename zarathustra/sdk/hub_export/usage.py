@@ -13,6 +13,10 @@ SOURCE_NOTE: Final = (
     "`zarathustra.load_champion` on the pulled project, which compares outputs. "
     "Nobody has checked `model.py`, so read it before you import it."
 )
+CALL_WARNING: Final = (
+    " **The score may not be that of a plain `model(x)`.** If `model.py` has a function that takes the model and its "
+    "inputs, use that, because it may normalize them. The owner can also have chosen another method than `forward`."
+)
 
 # `PeftModel.from_pretrained` would skip tensors that it does not expect, and would keep the base's own weights.
 ADAPTER_CODE: Final = """\

@@ -23,9 +23,10 @@ from zarathustra.files.adapters import (
 )
 from zarathustra.files.saved_folders import ADAPTER_FILE, explain_unusable_folder, read_layout
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
-from zarathustra.formats.module_state import ATTRIBUTE, BatchType, StateTensor
+from zarathustra.formats.module_state import ATTRIBUTE, CALL_NOTE, BatchType, StateTensor
 from zarathustra.formats.parameters import iter_fixed_state, parse_model, parse_trained
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.sdk.hub_export import usage
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING
@@ -64,6 +65,8 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         model = _convert_module(artefacts, saved)
     if source := artefacts.attachments.get(MODEL_SOURCE):
         model = replace(model, files={**model.files, MODEL_SOURCE: source}, note=model.note + usage.SOURCE_NOTE)
+    if artefacts.base and CALL_NOTE in read_metadata(artefacts.base):
+        model = replace(model, note=model.note + usage.CALL_WARNING)
     if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:
         model = _add_attributes(model, attributes)
     model = replace(model, code=f"{model.code}\nmodel.eval()")

@@ -28,8 +28,8 @@ class Mixed(nn.Module):
         return (self.layers(x + self.shift) * self.phase).imag * self.scale
 
 
-def export(root, module, output):
-    create(root, module, f"CALLS = 1\ndef evaluate(model, rng):\n    return ({output} - 1) ** 2\n")
+def export(root, module, output, **options):
+    create(root, module, f"CALLS = 1\ndef evaluate(model, rng):\n    return ({output} - 1) ** 2\n", **options)
     exported = convert_champion(load_artefacts(root / "project"))
     write_folder(root / "hub", exported.files)
     return exported
@@ -44,6 +44,18 @@ def test_cards_code_restores_the_whole_state_dict(tmp_path):
 
     assert torch.equal(fresh(x), owners(x))
     assert b"class Mixed" in exported.files["model.py"]
+    assert "plain `model(x)`" not in exported.note
+
+
+def normalized(model, x):
+    return model(x / 4)
+
+
+def test_card_warns_that_the_score_is_that_of_the_owners_call(tmp_path):
+    exported = export(tmp_path, nn.Linear(3, 3), "model(rng.normal(size=(128, 3)))", call=normalized)
+
+    assert "plain `model(x)`" in exported.note
+    assert b"def normalized(model, x)" in exported.files["model.py"]
 
 
 @pytest.mark.usefixtures("hub")

@@ -66,7 +66,7 @@ class GasSettings:
     """Settings of the services that send transactions."""
 
     max_gas_gwei: float = setting(
-        "highest gas price that a transaction offers; nothing is sent while gas costs more",
+        "highest gas price that a transaction offers; nothing is sent while the base fee is higher",
         default=DEFAULT_MAX_FEE / GWEI,
     )
 

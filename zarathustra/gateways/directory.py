@@ -69,6 +69,16 @@ class Directory:
     total_stake: Wei = Wei(0)  # of the latest set
     members: frozenset[OperatorId] = frozenset()  # of all listed sets, with or without a URL
 
+    @property
+    def unlisted_stake(self) -> int:
+        """The stake of the operators that have published no gateway."""
+        return self.total_stake - sum(peer.stake for peer in self.peers)
+
+    @property
+    def needs_upload_service(self) -> bool:
+        """Whether operators without a gateway have over a third of the stake, so that every verdict needs one."""
+        return 3 * self.unlisted_stake > self.total_stake
+
     def without(self, operators: Collection[OperatorId]) -> "Directory":
         """Return the directory without the gateways of these operators. A gateway passes its own."""
         peers = tuple(peer for peer in self.peers if peer.operators.isdisjoint(operators))

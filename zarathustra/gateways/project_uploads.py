@@ -97,12 +97,11 @@ class ProjectUploads:
             await to_service(self._service)
             return
         replicas = await to_gateways(GatewayUploader(self._pool))
-        unlisted = directory.total_stake - sum(peer.stake for peer in directory.peers)
         if self._service is None:
             replicas.require_enough(what)
-        elif not replicas.is_enough or 3 * unlisted > directory.total_stake:
+        elif not replicas.is_enough or directory.needs_upload_service:
             await to_service(self._service)
-        elif unlisted:
+        elif directory.unlisted_stake:
             with suppress(Retry):
                 await to_service(self._service)
 

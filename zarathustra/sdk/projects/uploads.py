@@ -55,9 +55,8 @@ async def _validate_gateway_format(pool: GatewayPool, name: str) -> bool:
     if 3 * sum(peer.stake for peer in outdated) > directory.total_stake:
         urls = sorted(peer.url for peer in outdated)
         raise _build_format_error("the gateways of over a third of the operators' stake are", name, urls)
-    without_gateway = directory.total_stake - sum(peer.stake for peer in directory.peers)
     current = [peer for peer, formats in listed if name in formats]
-    return has_enough(current, directory.total_stake) and 3 * without_gateway <= directory.total_stake
+    return has_enough(current, directory.total_stake) and not directory.needs_upload_service
 
 
 def _build_format_error(subject: str, name: str, urls: list[str]) -> Invalid:

@@ -8,9 +8,8 @@ from zarathustra.formats.parameters import compute_max_base_bytes
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.work import compute_holdout_work
 
-BASE_BYTES_PER_SECOND: Final = (
-    32 << 20
-)  # the evaluator receives and loads the base and the test set again for every entry
+# The evaluator receives and loads the base and the test set again for every entry.
+BASE_BYTES_PER_SECOND: Final = 32 << 20
 SLOW_SECONDS: Final = 4.0
 
 

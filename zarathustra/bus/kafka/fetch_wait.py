@@ -14,7 +14,7 @@ LONG_WAIT_MS: Final = 3_000  # other requests queue behind a fetch, so this must
 
 
 def wait_longer_when_idle(consumer: AIOKafkaConsumer) -> None:
-    """Make a started consumer choose the wait anew for each fetch request. aiokafka has no public hook for this."""
+    """Make a started consumer choose the wait of each fetch request. aiokafka has no public hook for this."""
     fetcher = consumer._fetcher
     build_requests = fetcher._get_actions_per_node
 

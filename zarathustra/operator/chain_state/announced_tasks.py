@@ -15,7 +15,7 @@ async def fetch_announced_task(reader: TaskReader, task_id: TaskId) -> Task:
     """Read a task that another service has announced, at our RPC node's latest block.
 
     Raises Retry if the node does not know the task, because the node may just be behind, and if the deployment file
-    lacks its market, because the service may restart with a new file. Neither need ever end, so the caller must bound
+    lacks its market, because the service may restart with a new file. Both can last forever, so the caller must bound
     its retries, and let other records pass.
     """
     try:

@@ -16,6 +16,7 @@ from services.aggregator.changelog import changelog_catalogue
 from services.aggregator.fold_loop import FoldLoop, FoldPorts
 from services.aggregator.handlers import EffectPorts, Interpreter
 from services.aggregator.stream import FaustFold, StreamSettings
+from services.aggregator.unreadable import Unreadable
 from tests.kit.aggregation.dict_fold import DictTable, run_over_dict
 from tests.kit.aggregation.signed import BLS, OPERATORS, open_chain
 from tests.kit.bus.buses import unique_name
@@ -72,6 +73,7 @@ class Site:
     certificates: str
     rules: Rules = field(default_factory=lambda: Rules(collect_blocks=5, reissue_blocks=20, forget_blocks=10))
     signer: EcdsaSigner = field(default_factory=lambda: EcdsaSigner(EcdsaSecretKey.generate(), DOMAIN))
+    unreadable: set[TaskId] = field(default_factory=set)  # tasks of a market that the deployment file lacks
 
     @property
     def group(self) -> str:
@@ -108,6 +110,8 @@ class Site:
     async def intake(self, delivery: Delivery) -> Sequence[Change]:
         """Decode a record into state changes, without verifying its envelope."""
         message = decode(delivery.record.headers.get(Header.TYPE, b"").decode(), delivery.record.value)
+        if delivery.record.key in self.unreadable:
+            raise Unreadable(self.chain.head, Reason.UNKNOWN_MARKET, "read task", is_open=True)
         read = await self.read_task(TaskId(delivery.record.key))
         match message:
             case EvaluationProposed():

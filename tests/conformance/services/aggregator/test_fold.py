@@ -125,6 +125,29 @@ async def test_all_votes_are_counted_across_a_restart(site: Site, run: RunFold, 
     assert certificate.bitmap == 0b111
 
 
+@pytest.mark.parametrize("loses_disk", [False, True], ids=["disk-kept", "disk-lost"])
+async def test_held_votes_block_no_other_task_and_count_after_a_restart(
+    site: Site, run: RunFold, loses_disk: bool
+) -> None:
+    held, other = (build_proposal(site.open_task(name)) for name in ("held", "other"))
+    site.unreadable.add(held.evaluation.task_id)
+    async with outputs(site) as published:
+        async with barriers(site) as wait_for, running(site, run):
+            for proposal in (held, other):
+                await site.send(proposal, *(sign_attestation(vote_on(proposal), slot) for slot in range(3)))
+            await wait_for(held.evaluation.task_id)  # these markers follow the held records in their partitions
+            await until(lambda: len(published) == 1)
+        assert [certificate.proposal for certificate in certificates_of(published)] == [other]
+
+        if loses_disk:
+            wipe(site)
+        site.unreadable.clear()
+        async with running(site, run):
+            await until(lambda: held in [certificate.proposal for certificate in certificates_of(published)])
+
+    assert {certificate.bitmap for certificate in certificates_of(published)} == {0b111}
+
+
 async def test_timer_ends_vote_collection_and_later_reissues_the_certificate(site: Site, run: RunFold) -> None:
     proposal = build_proposal(site.open_task("a"))
     vote = vote_on(proposal)

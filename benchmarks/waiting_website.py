@@ -46,6 +46,7 @@ from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.competition import Phase
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.metadata import declare_counting
 from zarathustra.operator.chain_state.head import AWAKE_SECONDS
 from zarathustra.store.writer import NoSource, Writer
 from zarathustra.telemetry.log import configure_logging
@@ -130,7 +131,8 @@ async def publish_competition(stack: AsyncExitStack, rpc: Rpc, folder: Path) -> 
     await market.register_operators()
     draft = await stack.enter_async_context(prepare_contest(market, folder))
     terms = replace(PRIZE_TERMS, dispute_blocks=DISPUTE_BLOCKS)
-    return await add_release_key(replace(draft, artefacts=BOARD_ARTEFACTS)).publish(terms)
+    artefacts = replace(BOARD_ARTEFACTS, metadata=declare_counting(BOARD_ARTEFACTS.metadata))  # as `publish` stores it
+    return await add_release_key(replace(draft, artefacts=artefacts)).publish(terms)
 
 
 async def advance(contest: Contest, phase: str) -> None:

@@ -17,6 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from benchmarks.competitions.relayed import print_gas
 from devnet.parts.anvil import Anvil
 from services.relayer.settings import Settings
 from tests.kit.chain.competition import GOOD, PRIZE_TERMS, Contest, prepare_contest
@@ -50,6 +51,7 @@ async def run(students: int, folder: Path) -> None:
             async with run_relayer(contest, in_background=True, **defaults) as running:
                 await running.client.put_labels(PROJECT, LABELS)
                 await rush(contest, running, students)
+        await print_gas(rpc, students + 1)
 
 
 async def rush(contest: Contest, running: RunningRelayer, students: int) -> None:

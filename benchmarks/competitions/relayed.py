@@ -9,6 +9,7 @@ import asyncio
 import os
 import sys
 import time
+from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager
 from contextvars import ContextVar
@@ -34,15 +35,17 @@ from tests.kit.scoring.evaluator_service import run_replica, wait_until_ready
 from tests.kit.scoring.holdout import build_rows, holdout_evaluator
 from tests.kit.scoring.open_models import build_stump, open_architecture
 from tests.kit.store.stores import serve_store
+from zarathustra.chain.abi import HOLDOUT, MODEL_SUBMISSION, SELECTOR_LENGTH, load_abi
 from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deployment import dump_record
+from zarathustra.chain.nodes.quantities import parse_data, parse_quantity
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.converters.graph.forests import Tree, encode_forest
 from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
-from zarathustra.formats.metadata import LeaderboardSplit, set_leaderboard
+from zarathustra.formats.metadata import LeaderboardSplit, declare_counting, set_leaderboard
 from zarathustra.formats.model_file import encode_model, measure_work
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import encrypt_entry
@@ -94,7 +97,7 @@ async def run(entrants: int, folder: Path) -> None:
             evaluator=holdout_evaluator(
                 format=EVALUATOR_4, gain="plain", holdout={"rows": len(TEST_ROWS["x"]), "codec": "raw"}
             ),
-            metadata=set_leaderboard(PRIZE_ARTEFACTS.metadata, split),
+            metadata=declare_counting(set_leaderboard(PRIZE_ARTEFACTS.metadata, split)),  # as `publish` stores it
             leaderboard=INPUTS,
         )
         prepared = replace(await enter(prepare_contest(market, folder)), artefacts=artefacts, test_set=save(TEST_ROWS))
@@ -299,12 +302,25 @@ async def measure(name: str, processes: dict[str, psutil.Process]) -> AsyncItera
 
 
 async def print_gas(rpc: HttpRpc, entrants: int) -> None:
-    blocks = [
-        await rpc.call("eth_getBlockReceipts", hex(number))
-        for number in range(int(await rpc.call("eth_blockNumber"), 16) + 1)
-    ]
-    used = [int(one["gasUsed"], 16) for block in blocks for one in block if one["from"] == "0x" + RELAYER.hex()]
+    by_function = await fetch_relayer_gas(rpc)
+    used = [gas for amounts in by_function.values() for gas in amounts]
     print(f"gas: {sum(used):,} in {len(used)} transactions, {sum(used) // entrants:,} per entrant")
+    for function, amounts in by_function.items():
+        print(f"  {function}: {len(amounts)} transactions, from {min(amounts):,} to {max(amounts):,}")
+
+
+async def fetch_relayer_gas(rpc: HttpRpc) -> dict[str, list[int]]:
+    """Return the gas of each transaction that the relayer has sent, by the contract function that it called."""
+    functions = [entry for contract in (HOLDOUT, MODEL_SUBMISSION) for entry in load_abi(contract).functions.values()]
+    names = {entry.selector: entry.name for entry in functions}
+    used = defaultdict[str, list[int]](list)
+    for number in range(parse_quantity(await rpc.call("eth_blockNumber")) + 1):
+        for receipt in await rpc.call("eth_getBlockReceipts", hex(number)):
+            if parse_data(receipt["from"]) == RELAYER:
+                transaction = await rpc.call("eth_getTransactionByHash", receipt["transactionHash"])
+                selector = parse_data(transaction["input"])[:SELECTOR_LENGTH]
+                used[names.get(selector, "other")].append(parse_quantity(receipt["gasUsed"]))
+    return used
 
 
 if __name__ == "__main__":

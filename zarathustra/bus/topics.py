@@ -186,4 +186,4 @@ def _validate_unique(names: Sequence[str]) -> None:
 
 def unknown_topics(names: Iterable[str]) -> Invalid:
     """Build the error for missing topics, on which a consumer would otherwise wait forever and look healthy."""
-    return Invalid(Reason.BAD_SETTING, "topics do not exist: create them first", topics=sorted(names))
+    return Invalid(Reason.BAD_SETTING, "topics do not exist: create them first", topics=sorted(map(str, names)))

@@ -14,6 +14,7 @@ from zarathustra.bus.topics import (
     load_catalogue,
     parse_catalogue,
     plan_topics,
+    unknown_topics,
 )
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import OperatorId, Topic
@@ -134,3 +135,7 @@ def test_group_name_has_the_operator_id_in_lowercase_hex() -> None:
 def test_group_name_rejects_an_invalid_operator_id() -> None:
     with pytest.raises(Invalid):
         group_name("performer", OperatorId(b"\xab"))
+
+
+def test_error_for_missing_topics_lists_their_plain_names() -> None:
+    assert "topics=['attestations.v1', 'own.dlq.v1']" in str(unknown_topics(["own.dlq.v1", Topic.ATTESTATIONS]))

@@ -1,6 +1,10 @@
 """Tests that a service exports why it is not ready, and that `operator doctor` reads it."""
 
+import pytest
+
+from zarathustra.cli.operator.checks import PRIVATE, check_private_peers
 from zarathustra.cli.operator.service_metrics import fetch_metrics
+from zarathustra.core.errors import Retry
 from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.lifecycle import Runtime
 
@@ -31,3 +35,22 @@ async def test_expensive_gas_and_an_unknown_market_are_reported() -> None:
         assert "gas costs more than its cap" in (await fetch_metrics(f"http://127.0.0.1:{port}")).list_problems()[0]
         runtime.metrics.gauge("unknown_market", "", ["market"]).labels(market="3").set(1)
         assert "lacks market 3" in (await fetch_metrics(f"http://127.0.0.1:{port}")).list_problems()[0]
+
+
+async def test_private_peers_fail_the_check_only_if_the_gateway_reaches_no_quorum() -> None:
+    runtime = Runtime("gateway")
+    peer_up = runtime.metrics.gauge("peer_up", "", ["url"])
+    reached = runtime.metrics.gauge("connected_stake_ratio", "")
+    async with serve_http(build_app(runtime.health, runtime.metrics), "127.0.0.1:0") as port:
+        urls = [f"http://127.0.0.1:{port}"]
+        assert await check_private_peers(urls) == PRIVATE  # it has not read the list of peers yet
+
+        peer_up.labels(url="http://working").set(1)
+        peer_up.labels(url="http://cut-off").set(0)
+        reached.set(2 / 3)
+        assert await check_private_peers(urls) == "1 of 2 other gateways answer"
+
+        reached.set(0.51)
+        with pytest.raises(Retry, match=r"do not answer.*http://cut-off"):
+            await check_private_peers(urls)
+    assert await check_private_peers(urls) == PRIVATE

@@ -6,7 +6,7 @@ The Kafka and Prometheus clients are optional dependencies, so only the checks t
 import asyncio
 import shutil
 import time
-from collections.abc import Awaitable, Callable, Set
+from collections.abc import Awaitable, Callable, Sequence, Set
 from dataclasses import dataclass
 from typing import Final
 
@@ -245,7 +245,7 @@ async def check_peers(setup: Setup) -> str:
     if pool is None:
         return "not used"
     if setup.has_private_peers:
-        return PRIVATE
+        return await check_private_peers(setup.service_urls)
     directory = await pool.fetch_directory()
     peers = directory.without([setup.keys.operator_id]).peers
 
@@ -257,10 +257,25 @@ async def check_peers(setup: Setup) -> str:
 
     lost = await asyncio.gather(*map(fetch_lost_stake, peers))
     failing = [peer.url for peer, stake in zip(peers, lost, strict=True) if stake]
-    if 3 * sum(lost) > directory.total_stake:
+    return _report_peers(len(peers), failing, lacks_quorum=3 * sum(lost) > directory.total_stake)
+
+
+async def check_private_peers(service_urls: Sequence[str]) -> str:
+    """Ask the operator's own gateway which peers it reaches, because this command does not connect to private ones."""
+    from zarathustra.cli.operator.service_metrics import fetch_metrics
+
+    for metrics in await asyncio.gather(*map(fetch_metrics, service_urls)):
+        if peers := metrics.peers:
+            failing = [url for url, is_up in peers.items() if not is_up]
+            return _report_peers(len(peers), failing, lacks_quorum=not metrics.reaches_quorum)
+    return PRIVATE
+
+
+def _report_peers(count: int, failing: Sequence[str], *, lacks_quorum: bool) -> str:
+    if failing and lacks_quorum:
         why = "gateways with more than a third of the stake do not answer"
         raise Retry(Reason.GATEWAY_FAILED, why, count=len(failing), first=failing[0])
-    return f"{len(peers) - len(failing)} of {len(peers)} other gateways answer"
+    return f"{count - len(failing)} of {count} other gateways answer"
 
 
 async def check_evaluator(setup: Setup) -> str:
@@ -325,7 +340,7 @@ CHECKS: Final = (
     Check("topics", check_topics, "Run `zarathustra topics --operator` with the same folder."),
     Check("store", check_store, "Start your store, or correct IPFS_API_URL or ipfs_api_url in the network file."),
     Check("gateway", check_gateway, "Start the gateway and its proxy, and run `zarathustra operator set-gateway`."),
-    Check("peers", check_peers, "Check your DNS and outbound firewall. If they work, tell those operators."),
+    Check("peers", check_peers, "Check your DNS, outbound firewall and PEER_NETWORKS. Otherwise tell those operators."),
     Check(
         "evaluator", check_evaluator, "Start or reconfigure the evaluator service, or pass its address in --evaluator."
     ),

@@ -12,6 +12,7 @@ from zarathustra.system.http_client import HttpClient, HttpError, Timeouts
 MAX_BYTES: Final = 8 << 20
 TIMEOUT_SECONDS: Final = 10.0
 MAX_POLL_AGE_SECONDS: Final = 60  # as in the alert GatewayUnreachable
+QUORUM_RATIO: Final = 0.66  # as in the alert QuorumUnreachable
 
 
 @dataclass(frozen=True)
@@ -35,6 +36,16 @@ class ServiceMetrics:
         if age > MAX_POLL_AGE_SECONDS and self._sum("peer_up") and self._sum("published"):
             return [f"has not been reached by any peer for {age:.0f} s"]
         return []
+
+    @property
+    def peers(self) -> dict[str, bool]:
+        """Whether a gateway's last poll of each peer succeeded, by the peer's URL. Other services have no peers."""
+        return {sample.labels["url"]: bool(sample.value) for sample in self._select("peer_up")}
+
+    @property
+    def reaches_quorum(self) -> bool:
+        """Whether the stake that remains without a gateway's failing peers is enough for a certificate."""
+        return self._sum("connected_stake_ratio") > QUORUM_RATIO
 
     def _select(self, name: str) -> list[Sample]:
         return [one for one in self.samples if one.name.startswith("zarathustra_") and one.name.endswith(f"_{name}")]

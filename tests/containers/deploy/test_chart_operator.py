@@ -44,6 +44,7 @@ async def test_operator_installed_with_init_and_helm_votes_and_is_paid(tmp_path:
         (tmp_path / "deploy").symlink_to(ROOT / "deploy")
         move_votes_to_an_empty_disk(tmp_path)
         run(*printed["check"])
+        lose_the_only_peer(printed["check"])
         try_rollback_after_a_newer_market(tmp_path)
 
         moved = ("--set=services.validator.replicas=2", f"--set=settings.KAFKA_BOOTSTRAP_SERVERS={NAME}-kafka:9092")
@@ -74,6 +75,15 @@ def move_votes_to_an_empty_disk(folder: Path) -> None:
     follow(export, folder)
     assert json.loads((folder / "votes.json").read_text()) == exported
     follow(start, folder)
+
+
+def lose_the_only_peer(check: list[str]) -> None:
+    """Stop the founders' gateway, which has 49 % of the stake behind it, and assert that `doctor` names it."""
+    kubectl("delete", f"deployment/{NAME}-gateway", "--cascade=foreground")
+    with pytest.raises(CommandError):
+        run(*check)
+    unwrapped = "".join(kubectl("logs", "operator-doctor-main").split())
+    assert f"first=http://{NAME}-gateway:9108" in unwrapped
 
 
 def try_rollback_after_a_newer_market(folder: Path) -> None:

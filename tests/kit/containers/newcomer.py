@@ -21,7 +21,8 @@ from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
 
 STAKE = "100 ETH"  # the three founders have 96 together, so no quorum forms without the newcomer
-ON_A_TEST_NETWORK = ("--set=PEER_NETWORKS=10.0.0.0/8,172.16.0.0/12,192.168.0.0/16", "--set=SWEEP_SECONDS=1")
+PEER_NETWORKS = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,fc00::/7"  # as in the guide to test networks
+ON_A_TEST_NETWORK = (f"--set=PEER_NETWORKS={PEER_NETWORKS}", "--set=SWEEP_SECONDS=1")
 
 
 @dataclass(frozen=True)

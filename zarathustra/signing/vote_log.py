@@ -138,7 +138,8 @@ class VoteLog:
         except sqlite3.OperationalError as error:
             raise Invalid(
                 Reason.BAD_SETTING,
-                "cannot open the vote log: is another signer running with it? Run one signer per operator",
+                "cannot open the vote log: is another signer running with it? Run one signer per operator, "
+                "and stop the validator or signer before you export or import votes",
                 path=path,
                 sqlite=error,
             ) from error

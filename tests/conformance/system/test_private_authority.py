@@ -105,3 +105,11 @@ async def test_init_tries_a_node_with_the_authority_of_its_containers(files: Cer
         (trusted,) = await probe_nodes(Secret(url), build_record(), authority=files.ca_file.read_bytes())
     assert ("add --set SSL_CERT_FILE" in untrusted.text, untrusted.may_be_internal) == (True, False)
     assert "rejects the API key" in trusted.text
+
+
+async def test_init_names_a_wrong_authority(files: Certificates, tmp_path: Path) -> None:
+    other = make_certificates(tmp_path / "other", "localhost").ca_file.read_bytes()
+    async with serve_tls(files) as (url, _):
+        (fault,) = await probe_nodes(Secret(url), build_record(), authority=other)
+    assert "check that the authority in SSL_CERT_FILE" in fault.text
+    assert not fault.may_be_internal

@@ -346,7 +346,7 @@ CHECKS: Final = (
     ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
-    Check("services", check_services, "Start what is missing. `zarathustra reason CODE` explains a code in brackets."),
+    Check("services", check_services, "Run `zarathustra reason CODE` for a code in brackets, or start the service."),
     Check("slashes", check_slashes, "See docs/guides/runbooks.md#slashed."),
     Check("votes", check_votes, "Fix the other problems first. This check passes after your next vote that counts."),
     Check("backlog", check_backlog, "Use an RPC node that keeps recent logs."),

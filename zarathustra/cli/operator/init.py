@@ -238,7 +238,8 @@ class Setup:
         faults = asyncio.run(probe_nodes(urls, self.network.record, authority=authority))
         for fault in faults:
             if fault.may_be_internal:
-                self.steps.add("warning", f"{fault.text}. Continue only if your containers reach it", unchecked=NODES)
+                advice = "Continue only if your containers reach it and, for HTTPS, can verify its certificate"
+                self.steps.add("warning", f"{fault.text}. {advice}", unchecked=NODES)
         if wrong := "; ".join(fault.text for fault in faults if not fault.may_be_internal):
             fix = f"Pass the right URL and API key with --set {NODES}=…, or --no-check if only your containers reach it"
             return {NODES: f"{wrong}. {fix}"}

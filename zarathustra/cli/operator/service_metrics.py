@@ -31,7 +31,7 @@ class ServiceMetrics:
         if markets := [one.labels["market"] for one in self._select("unknown_market")]:
             return [f"has a deployment file that lacks market {', '.join(markets)} (unknown_market)"]
         if self._sum("gas_above_cap"):
-            return ["sends nothing, because gas costs more than its cap (gas_price)"]
+            return ["sends nothing, because gas costs more than its cap, MAX_GAS_GWEI (gas_price)"]
         age = self._sum("inbound_poll_age_seconds")
         if age > MAX_POLL_AGE_SECONDS and self._sum("peer_up") and self._sum("published"):
             return [f"has not been reached by any peer for {age:.0f} s"]

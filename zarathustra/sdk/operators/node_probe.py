@@ -19,6 +19,7 @@ _CONTAINER_HOST: Final = re.compile(r"[\w-]+|.+\.(svc|cluster\.local|docker\.int
 _NO_RESPONSE: Final = frozenset({Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT})
 _BAD_CERTIFICATE: Final = "ClientConnectorCertificateError"
 _ADD_AUTHORITY: Final = "if a private authority issued it, add --set SSL_CERT_FILE=ITS-ROOT.pem"
+_CHECK_AUTHORITY: Final = "check that the authority in SSL_CERT_FILE issued it for this host, and its expiry date"
 
 
 @dataclass(frozen=True)
@@ -35,21 +36,24 @@ async def probe_nodes(urls: Secret, record: DeploymentRecord, *, authority: byte
     Like the containers, this trusts the public certificate authorities and `authority`, which must be a valid PEM file.
     """
     tls = build_context(authority)
-    probes = [_probe(number, url, record, tls) for number, url in enumerate(urls.reveal_list(), start=1)]
+    advice = _CHECK_AUTHORITY if authority else _ADD_AUTHORITY
+    probes = [_probe(number, url, record, tls, advice) for number, url in enumerate(urls.reveal_list(), start=1)]
     return [fault for fault in await asyncio.gather(*probes) if fault] if probes else [NodeFault("no URL is given")]
 
 
-async def _probe(number: int, url: str, record: DeploymentRecord, tls: ssl.SSLContext | None) -> NodeFault | None:
+async def _probe(
+    number: int, url: str, record: DeploymentRecord, tls: ssl.SSLContext | None, advice: str
+) -> NodeFault | None:
     try:
         async with HttpRpc([url], tls=tls) as rpc:
             await validate_deployment(rpc, record)
     except ZarathustraError as error:
         if error.details.get("error") == _BAD_CERTIFICATE:
             # If this machine trusts it, so may an image that the operator has built.
-            is_trusted_here = tls is not None and await _probe(number, url, record, None) is None
+            is_trusted_here = tls is not None and await _probe(number, url, record, None, advice) is None
             only_here = "this machine trusts its certificate, but our image does not"
             problem = only_here if is_trusted_here else "its certificate cannot be verified"
-            return NodeFault(f"RPC URL {number}: {problem}; {_ADD_AUTHORITY}", is_trusted_here)
+            return NodeFault(f"RPC URL {number}: {problem}; {advice}", is_trusted_here)
         is_internal = error.reason in _NO_RESPONSE and _CONTAINER_HOST.fullmatch(urlsplit(url).hostname or "")
         return NodeFault(f"RPC URL {number}: {error}", bool(is_internal))
     return None

@@ -19,7 +19,6 @@ from tests.kit.runbooks import read_commands
 from zarathustra.sdk.network.config import parse_network_file
 
 UNUSED = ("testnet.contributor", "services.portal.enabled", "services.notifier.enabled", "services.relayer.enabled")
-VALIDATOR = "operator-validator-main-0"
 
 
 async def test_operator_installed_with_init_and_helm_votes_and_is_paid(tmp_path: Path) -> None:
@@ -36,6 +35,7 @@ async def test_operator_installed_with_init_and_helm_votes_and_is_paid(tmp_path:
         node = (f"--set=ETH_RPC_URLS={private_node.URL}", f"--set=SSL_CERT_FILE={authority}")
         printed = await newcomer.init("--for=kubernetes", f"--namespace={namespace}", *node)
         request_little_cpu(Path(printed["file"]))
+        give_validator_a_claim("votes", Path(printed["file"]))
         run(*printed["start"], "--timeout=15m")
         await newcomer.earn("http://operator-gateway:9108")
         run(*printed["check"])
@@ -59,6 +59,16 @@ def request_little_cpu(file: Path) -> None:
     file.write_text(yaml.safe_dump(values))
 
 
+def give_validator_a_claim(name: str, file: Path) -> None:
+    """Create an empty claim, and name it in a values file."""
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}
+    run("kubectl", "create", "--filename=-", stdin=json.dumps(claim))
+    values = yaml.safe_load(file.read_text())
+    values["services"].setdefault("validator", {})["disk"] = {"existingClaim": name}
+    file.write_text(yaml.safe_dump(values))
+
+
 def move_votes_to_an_empty_disk(folder: Path) -> None:
     stop, export = read_commands("Export the votes on Kubernetes")
     hold, import_, start = read_commands("Import the votes on Kubernetes")
@@ -69,7 +79,9 @@ def move_votes_to_an_empty_disk(folder: Path) -> None:
     exported = json.loads((folder / "votes.json").read_text())
     assert exported["votes"]
 
-    kubectl("exec", VALIDATOR, "--", "sh", "-c", "rm /var/lib/zarathustra/votes.sqlite*")
+    give_validator_a_claim("empty", folder / "my-values.yaml")
+    with pytest.raises(CommandError, match="would leave its data on the claim votes"):
+        follow(start, folder)
     follow(hold, folder)
     assert f"{len(exported['votes'])} votes" in follow(import_, folder)
     follow(export, folder)

@@ -102,6 +102,13 @@ def test_annotations_reach_their_objects(objects):
     }
 
 
+def test_own_pod_annotations_are_merged_into_the_shared_ones(render_with):
+    shared, own = "{podAnnotations: {team: ml, inject: 'true'}}", "{podAnnotations: {inject: 'false'}}"
+    objects = render_with(f"serviceDefaults: {shared}\nservices: {{evaluator: {own}}}")
+    pod = find(objects, "Deployment", "net-evaluator")["spec"]["template"]
+    assert pod["metadata"]["annotations"] == {"team": "ml", "inject": "false"}
+
+
 def test_kafka_has_only_its_own_extras(objects):
     pod = dict(list_pods(objects))["net-kafka"]
     heaps = [one["value"] for one in pod["containers"][0]["env"] if one["name"] == "KAFKA_HEAP_OPTS"]
@@ -128,6 +135,23 @@ def test_each_disk_has_its_own_class_or_claim(objects, render_with):
         ]
     assert "volumeClaimTemplates" not in find(testnet, "StatefulSet", "net-kafka")["spec"]
     assert "PersistentVolumeClaim" not in {one["kind"] for one in testnet}
+
+
+def test_claim_is_replaced_only_in_maintenance(objects, tmp_path):
+    """`helm template` has no cluster, so a file answers the lookup. The suite `chart-operator` uses a real one."""
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    (chart / "net-validator-main").write_text(json.dumps(find(objects, "StatefulSet", "net-validator-main")))
+    checks, lookup = chart / "templates" / "_check.tpl", 'lookup "apps/v1" "StatefulSet" .root.Release.Namespace $name'
+    checks.write_text(checks.read_text().replace(lookup, ".root.Files.Get $name | fromJson"))
+
+    def upgrade(*values):
+        options = (f"--set=services.validator.{value}" for value in values)
+        return run_helm("template", "net", chart, f"--values={OPERATOR}", *options)
+
+    assert "claimName: votes" in upgrade("disk.existingClaim=votes")
+    assert "claimName: empty" in upgrade("disk.existingClaim=empty", "maintenance=true")
+    with pytest.raises(HelmError, match="validator-main would leave its data on the claim votes"):
+        upgrade("disk.existingClaim=empty")
 
 
 @pytest.mark.parametrize("files", [(TESTNET,), WEBSITE], ids=["testnet", "website"])

@@ -74,6 +74,8 @@ serviceDefaults:
   resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}
   maintenance: false # its pods keep their disks and files, but only wait for `kubectl exec`
   runtimeClassName: ""
+  # A service's own annotations are merged into these three. Evaluators inherit them too, so put an annotation that
+  # injects a secret only on the services that need it.
   annotations: {} # of the Deployment or StatefulSet
   podAnnotations: {}
   service: {annotations: {}}

@@ -74,6 +74,7 @@
       - {{ $workload.name }} would share the claim {{ . }}: an existingClaim needs one replica, operator and service
     {{- end }}
     {{- $claims = append $claims . }}
+    {{- include "zarathustra.wrongClaim" (dict "root" $ "workload" $workload) }}
   {{- end }}
   {{- if and .settings.KAFKA_INSTANCE_ID $runsMore }}
     - {{ .name }} has replicas, which would take the partitions from each other: remove KAFKA_INSTANCE_ID
@@ -89,6 +90,22 @@
   {{- $spec := include "zarathustra.spec" (dict "root" $ "entry" $service) | fromJson }}
   {{- if and $spec.enabled $spec.perOperator (not $.Values.operators) }}
     - {{ $service }} runs for operators, and there is none: name one in operators
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /*
+Kubernetes lets an upgrade replace an `existingClaim`. The service would then start without its data, such as the votes
+that protect a validator from slashing; dict "root" $ "workload" ….
+*/ -}}
+{{- define "zarathustra.wrongClaim" -}}
+{{- $spec := .workload.spec }}
+{{- $name := include "zarathustra.name" (dict "root" .root "name" .workload.name) }}
+{{- $running := lookup "apps/v1" "StatefulSet" .root.Release.Namespace $name }}
+{{- range $running | dig "spec" "template" "spec" "volumes" list }}
+  {{- $claim := dig "persistentVolumeClaim" "claimName" "" . }}
+  {{- if and (eq .name "disk") (ne $claim $spec.disk.existingClaim) (not $spec.maintenance) }}
+    - {{ $.workload.name }} would leave its data on the claim {{ $claim }}: set its maintenance to true until you have moved the data (docs/guides/maintenance.md#replace-a-claim)
   {{- end }}
 {{- end }}
 {{- end }}

@@ -22,6 +22,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
+from weakref import WeakValueDictionary
 
 from services.aggregator.fold_loop import ReadTask
 from services.aggregator.turns import SPARE_BLOCKS, fetch_rotation
@@ -43,6 +44,7 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_MET: Final = 10_000  # bounded, because anyone can replay our old records
+REJECTION_REPORT_MS: Final = 600_000  # twice the longest wait between two tries of a record
 
 
 @dataclass(frozen=True)
@@ -79,7 +81,12 @@ class Poster:
         )  # its Kafka position, and the block at which handling ended
         self._arrived_at: BlockNumber | None = None  # of the latest certificate
         self._burst_at: BlockNumber | None = None  # the latest block in which several arrived
+        self._task_locks = WeakValueDictionary[TaskId, asyncio.Lock]()
+        self._report_rejection_until_ms = 0
         self._log = get_logger(component="poster")
+        metrics.gauge("post_rejected", "1 while the RPC node rejects the post of a certificate").set_function(
+            lambda: ports.get_time_ms() < self._report_rejection_until_ms
+        )
         self._posts = metrics.counter(
             "posts", "Certificate posts by result: `posted`, `not_needed` or a reason", ["ending"]
         )
@@ -187,16 +194,19 @@ class Poster:
             self._fetch_slot(task), self._ports.reader.fetch_seed_header(task.seed_block)
         )
         try:
-            receipt = await self._ports.sender.submit_certificate(certificate, slot, header)
+            # A task that nobody could settle has a certificate for each attempt. If they were sent together, each
+            # would pass its simulation, and all but one would revert.
+            async with self._task_locks.setdefault(task.task_id, asyncio.Lock()):
+                receipt = await self._ports.sender.submit_certificate(certificate, slot, header)
         except Retry as error:
-            self._posts.labels(ending=error.reason.code).inc()
+            self._record_result(error.reason.code)
             raise
         except Invalid as error:
             task = await self._ports.reader.fetch_task(evaluation.task_id)
             head = await self._ports.clock.wait_for(0)
             if not may_certify(task, _vote_of(certificate), _next_block(head)):
                 return await self._report_if_already_posted(certificate, task)
-            self._posts.labels(ending=error.reason.code).inc()
+            self._record_result(error.reason.code)
             self._log.error(
                 "Certificate refused by the contract",
                 task_id=evaluation.task_id,
@@ -206,6 +216,12 @@ class Poster:
             )
             return [self._build_signed_record(TaskStalled(evaluation.task_id, evaluation.attempt, error.reason.code))]
         return [self._report_posted(certificate, receipt)]
+
+    def _record_result(self, ending: str) -> None:
+        """Update the metrics. A rejection expires by itself, because another replica may take over the retries."""
+        self._posts.labels(ending=ending).inc()
+        is_rejected = ending == Reason.RPC_ERROR.code
+        self._report_rejection_until_ms = self._ports.get_time_ms() + REJECTION_REPORT_MS if is_rejected else 0
 
     async def _fetch_slot(self, task: Task) -> Slot:
         """Return this operator's index in the task's operator set.
@@ -227,13 +243,13 @@ class Poster:
         may_be_ours = not certificate.approved or ports.get_poster(task.task_id) in (None, own)
         posting = await ports.reader.fetch_posting(task, _vote_of(certificate)) if may_be_ours else None
         if posting is None or posting.sender != own:
-            self._posts.labels(ending="not_needed").inc()
+            self._record_result("not_needed")
             return ()
         return [self._report_posted(certificate, posting.receipt)]
 
     def _report_posted(self, certificate: CertificateIssued, receipt: Receipt) -> Record:
         evaluation = certificate.proposal.evaluation
-        self._posts.labels(ending="posted").inc()
+        self._record_result("posted")
         self._gas.inc(receipt.gas_used)
         self._log.info(
             "Certificate posted",

@@ -28,9 +28,11 @@ async def test_only_the_current_causes_are_reported() -> None:
     assert await list_problems() == ["does not respond"]
 
 
-async def test_expensive_gas_and_an_unknown_market_are_reported() -> None:
+async def test_rejected_post_expensive_gas_and_an_unknown_market_are_reported() -> None:
     runtime = Runtime("aggregator")
     async with serve_http(build_app(runtime.health, runtime.metrics), "127.0.0.1:0") as port:
+        runtime.metrics.gauge("post_rejected", "").set(1)
+        assert "cannot post" in (await fetch_metrics(f"http://127.0.0.1:{port}")).list_problems()[0]
         runtime.metrics.gauge("gas_above_cap", "").set(1)
         assert "gas costs more than its cap" in (await fetch_metrics(f"http://127.0.0.1:{port}")).list_problems()[0]
         runtime.metrics.gauge("unknown_market", "", ["market"]).labels(market="3").set(1)

@@ -32,6 +32,8 @@ class ServiceMetrics:
             return [f"has a deployment file that lacks market {', '.join(markets)} (unknown_market)"]
         if self._sum("gas_above_cap"):
             return ["sends nothing, because gas costs more than its cap, MAX_GAS_GWEI (gas_price)"]
+        if self._sum("post_rejected"):
+            return ["cannot post a certificate (rpc_error): check its log, its balance and MAX_GAS_GWEI"]
         age = self._sum("inbound_poll_age_seconds")
         if age > MAX_POLL_AGE_SECONDS and self._sum("peer_up") and self._sum("published"):
             return [f"has not been reached by any peer for {age:.0f} s"]

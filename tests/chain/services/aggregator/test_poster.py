@@ -13,6 +13,7 @@ from tests.kit.waiting import within
 from zarathustra.chain.nodes.gathering import BatchingRpc
 from zarathustra.chain.nodes.rpc import Call
 from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.chain.sending.pool import AccountView
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound
 from zarathustra.core.types import Topic
 from zarathustra.operator.chain_state.head import BlockClock
@@ -41,6 +42,26 @@ async def test_first_certificate_of_a_burst_goes_at_once_and_the_others_together
     assert {one.task_id for one in posted} == {task.task_id for task in tasks}
     assert len({(one.transaction_hash, one.gas_used) for one in posted}) == 2
     assert await reader.fetch_open_tasks() == []
+
+
+async def test_approvals_of_several_attempts_cost_one_transaction(market: TestMarket) -> None:
+    """They pile up while nobody can post, and become due together."""
+    for _ in range(2):
+        await market.owner_market.create_project(make_params())
+    await market.rpc.call("anvil_mine", "0x3")
+    reader = ChainTaskReader(BatchingRpc(market.rpc), market.deployment)
+    other, task = [await reader.fetch_task(task_id) for task_id in await reader.fetch_open_tasks()]
+    first_of_burst, certificates = await market.build_certificate(other, Verdict()), []
+    for _ in range(3):
+        certificates.append(await market.build_certificate(task, Verdict()))
+        await market.rpc.call("anvil_mine", hex(task.attempt_blocks))
+    assert len({one.proposal.evaluation.attempt for one in certificates}) == 3
+    account = AccountView(market.rpc, market.operators[0].address)
+    before = await account.count_mined()
+
+    assert len(await post(market, reader, [first_of_burst, *certificates])) == 2
+    assert await account.count_mined() == before + 2
+    assert await market.tasks.fetch_open_tasks() == []
 
 
 async def test_account_that_settled_a_task_is_known_from_the_logs_of_changes(market: TestMarket) -> None:

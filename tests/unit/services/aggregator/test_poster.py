@@ -70,15 +70,19 @@ def poster(sender: FakeSender, driver: ChainDriver) -> Poster:
 
 
 def build_poster(
-    sender: FakeSender, driver: ChainDriver, metrics: Metrics | None = None, settled_by: Address | None = None
+    sender: FakeSender,
+    driver: ChainDriver,
+    metrics: Metrics | None = None,
+    settled_by: Address | None = None,
+    clock: FakeClock | None = None,
 ) -> Poster:
-    metrics = metrics or Metrics("aggregator")
+    metrics, clock = metrics or Metrics("aggregator"), clock or FakeClock()
     filer = ConflictFiler(
         FilerPorts(driver.chain, sender, driver.clock, DEPLOYMENT), metrics, takeover_blocks=TAKEOVER_BLOCKS
     )
     tasks = Tasks(ChainView(driver.chain, driver.clock, driver.build_seeds(confirmations=1)), driver.clock)
     ports = PosterPorts(
-        driver.chain, sender, driver.clock, signer_of(US), DOMAIN, FakeClock().now_ms, tasks.read, lambda _: settled_by
+        driver.chain, sender, driver.clock, signer_of(US), DOMAIN, clock.now_ms, tasks.read, lambda _: settled_by
     )
     return Poster(ports, metrics, takeover_blocks=TAKEOVER_BLOCKS, file_conflict=filer.file)
 
@@ -101,6 +105,28 @@ async def test_certificate_is_posted_at_once_on_our_turn(poster: Poster, sender:
     assert sender.posted == [CERTIFICATE]
     assert posted.operator == sender.operator_id
     assert posted.gas_used == 215_000
+
+
+@pytest.mark.parametrize("ending", ["posted", "settled by another", "never retried"])
+async def test_post_that_the_node_rejects_is_reported_until_it_ends(sender, driver, ending) -> None:
+    metrics, clock = Metrics("aggregator"), FakeClock()
+    poster = build_poster(sender, driver, metrics, clock=clock)
+    assert count(metrics, "post_rejected") == 0
+    sender.refusal = Retry(Reason.RPC_ERROR, "transaction gas price below minimum")
+    with pytest.raises(Retry):
+        await post(poster)
+    clock.advance(5 * 60_000)
+    assert count(metrics, "post_rejected") == 1
+
+    sender.refusal = None
+    if ending == "settled by another":
+        driver.chain.close_task(TASK.task_id)
+    if ending == "never retried":
+        clock.advance(5 * 60_000)
+    else:
+        await driver.mine_to(OUR_TURN + 1)
+        await post(poster)
+    assert count(metrics, "post_rejected") == 0
 
 
 async def test_posting_fails_if_our_address_is_not_in_the_task_set(

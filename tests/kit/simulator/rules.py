@@ -154,9 +154,10 @@ async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
         contributor, treasury = share_bond(project, submission.outcome, is_overtaken=index in overtaken)
         expected.update({submission.contributor: contributor, TREASURY: treasury})
     found = {account: await net.market.fetch_credit(account, ZERO_ADDRESS) for account in expected}
-    # The treasury also gets absent signers' shares, less than a quarter of a fee. `_check_remainder` is exact.
+    # The treasury also gets absent signers' shares, up to a quarter of a fee plus rounding.
+    # `_check_remainder` is exact.
     absences = sum(isinstance(one, TaskSubmitted) and one.bitmap.bit_count() < len(net.operators) for one in facts)
-    if 0 <= found[TREASURY] - expected[TREASURY] <= absences * project.params.fee // 4:
+    if 0 <= found[TREASURY] - expected[TREASURY] <= absences * (project.params.fee // 4 + DUST):
         expected[TREASURY] = found[TREASURY]
     rewards = sum(one.outcome is Outcome.IMPROVED for one in submissions) * project.params.max_reward
     return [

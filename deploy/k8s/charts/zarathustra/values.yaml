@@ -88,7 +88,8 @@ serviceDefaults:
   extraContainers: []
   initContainers: [] # with `restartPolicy: Always`, a sidecar that also runs beside the doctor of `helm test`
   # `create` makes RELEASE-services, or RELEASE-SERVICE for a service's own, unless it has a `name`.
-  # Kafka, the chain, the proxy and tests use this account too, without a token. The doctor runs as its performer does.
+  # Kafka, the chain, the proxy and tests use this account too, without a token.
+  # The pod that runs `doctor` gets the performer's account, and a token if the performer has one.
   serviceAccount: {create: false, name: "", annotations: {}, automountServiceAccountToken: false}
   # These five also apply to Kafka, the chain, the proxy, Jobs and tests.
   nodeSelector: {}

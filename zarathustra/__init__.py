@@ -42,7 +42,8 @@ if TYPE_CHECKING:
     from zarathustra.scoring.model import build_module, save_parameters
     from zarathustra.sdk.accounts.rewards import Reward
     from zarathustra.sdk.api.account import Zarathustra, connect, join
-    from zarathustra.sdk.api.authoring import check_project, create_competition, create_continuous
+    from zarathustra.sdk.api.authoring import check_project, create_competition
+    from zarathustra.sdk.api.continuous import create_continuous
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
     from zarathustra.sdk.competitions.creating.drafts import Draft, Estimate
@@ -149,7 +150,7 @@ _MODULES: Final = {
     "check_project": "zarathustra.sdk.api.authoring",
     "connect": "zarathustra.sdk.api.account",
     "create_competition": "zarathustra.sdk.api.authoring",
-    "create_continuous": "zarathustra.sdk.api.authoring",
+    "create_continuous": "zarathustra.sdk.api.continuous",
     "encode_data_set": "zarathustra.files.arrays",
     "encode_model": "zarathustra.files.weights",
     "format_ether": "zarathustra.core.formatting.amounts",

@@ -28,6 +28,7 @@ class ContinuousOptions:
     after: int | None = None
     call: Callable[..., Any] | str | None = None
     data: Mapping[str, Any] | None = None
+    packages: Sequence[str] | None = None
     source: str | None = None
     progress: Callable[[str], None] = lambda _step: None
 

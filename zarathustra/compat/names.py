@@ -258,6 +258,11 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.scoring.owner_code.program.round_both_ways": (
         "zarathustra.scoring.owner_code.program.round_inputs_and_outputs"
     ),
+    "zarathustra.scoring.owner_code.program.ModelRefusedError": (
+        "zarathustra.scoring.owner_code.model_calls.ModelRefusedError"
+    ),
+    "zarathustra.scoring.owner_code.program.round_values": "zarathustra.scoring.owner_code.model_calls.round_values",
+    "zarathustra.scoring.owner_code.runner.clean_detail": "zarathustra.scoring.owner_code.conversation.clean_detail",
     "zarathustra.scoring.worker.Desk": "zarathustra.scoring.dispatcher.Dispatcher",
     "zarathustra.sdk.accounts.system_keyring.keep_password": "zarathustra.sdk.accounts.system_keyring.save_password",
     "zarathustra.sdk.administration.calls.open_checked": "zarathustra.sdk.administration.calls.open_verified_rpc",

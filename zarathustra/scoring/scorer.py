@@ -36,7 +36,8 @@ from zarathustra.scoring.jobs import (
     raise_if_error_response,
 )
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
-from zarathustra.scoring.owner_code.runner import ENDED, ENVIRONMENT, SOLVER_MODULE, OwnerCode
+from zarathustra.scoring.owner_code.conversation import ENDED
+from zarathustra.scoring.owner_code.runner import ENVIRONMENT, SOLVER_MODULE, OwnerCode
 from zarathustra.scoring.worker_environment import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
 
 T = TypeVar("T")

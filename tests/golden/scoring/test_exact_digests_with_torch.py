@@ -13,7 +13,8 @@ from zarathustra.legacy.exact_engine.digest import DIGESTS, compute_digests
 from zarathustra.legacy.exact_engine.graph import Graph
 from zarathustra.scoring.metrics import Round
 from zarathustra.scoring.owner_code.messages import Deal, RoundJob
-from zarathustra.scoring.owner_code.program import round_values, run
+from zarathustra.scoring.owner_code.model_calls import round_values
+from zarathustra.scoring.owner_code.program import run
 
 pytestmark = pytest.mark.torch
 

@@ -24,8 +24,9 @@ from zarathustra.formats.evaluators.data_set import read_arrays, sample_row_indi
 from zarathustra.formats.evaluators.random_stream import RandomStream
 from zarathustra.sandbox.frames import Receiver, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
-from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
+from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob, encode_result, parse_round_job
+from zarathustra.scoring.owner_code.model_calls import Exchange, call_model
 from zarathustra.scoring.owner_code.randomness import (
     build_philox,
     restoring_randomness,
@@ -38,11 +39,6 @@ FILE_NAME = "evaluator.py"
 _GLOBAL_STATE = threading.RLock()  # all threads share the generators and modules that a round replaces
 
 Model = Callable[..., Array | tuple[Array, ...]]
-Exchange = Callable[[bytes], bytes]  # CALL in, OUTPUT or REFUSAL out
-
-
-class ModelRefusedError(BaseException):
-    """A model call failed. Derives from BaseException so that the owner's code does not catch it by accident."""
 
 
 def serve(descriptor: int) -> None:
@@ -55,8 +51,8 @@ def serve(descriptor: int) -> None:
 def respond(job: RoundJob, exchange: Exchange) -> bytes:
     """Run a job, and return the message with its result or failure. `exchange` delivers its calls to the model."""
     try:
-        official = measure(_execute(job, partial(_call_model, exchange, job, False)), job)
-        noisy = official.score if job.deal else run_noisy(job, partial(_call_model, exchange, job, True))
+        official = measure(_execute(job, partial(call_model, exchange, job, False)), job)
+        noisy = official.score if job.deal else run_noisy(job, partial(call_model, exchange, job, True))
         return encode_result(official, noisy)
     except BaseException as error:  # noqa: BLE001  (the owner's code may raise anything)
         return encode_failure(error)
@@ -152,13 +148,6 @@ def compile_source(source: bytes) -> CodeType:
     return compile(source.decode(), FILE_NAME, "exec")
 
 
-@np.errstate(over="ignore")  # a value beyond float32 becomes infinite
-def round_values(values: object) -> object:
-    """Round model inputs to float32, so that last-bit differences in the owner's code do not affect the score."""
-    array = np.asarray(values)
-    return array.astype(np.float32) if array.dtype.kind == "f" else array
-
-
 def run_noisy(job: RoundJob, model: Model) -> Micro:
     """Run the evaluator on the noisy model for the stability check. Raises Invalid(UNSTABLE) if that fails."""
     try:
@@ -185,21 +174,6 @@ def measure(result: object, job: RoundJob) -> Round:
     return scored
 
 
-def _call_model(exchange: Exchange, job: RoundJob, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
-    """Call the model in the worker with one batch per input. Returns float64 of shape samples × output shape.
-
-    If there are several outputs, returns a tuple in the architecture's order.
-    """
-    arrays = [_to_array(values, job) for values in inputs]
-    answer = exchange(encode_arrays(bytes([Kind.CALL, is_noisy]), arrays))
-    if answer[0] != Kind.OUTPUT:
-        raise ModelRefusedError(Reason.from_code(answer[1:].decode()).short)
-    outputs = parse_arrays(answer, 1)
-    if job.is_extended:
-        outputs = [output.copy() for output in outputs]  # writable
-    return outputs[0] if len(outputs) == 1 else tuple(outputs)
-
-
 def encode_failure(error: BaseException) -> bytes:
     """Encode an exception as a FAILURE message with its reason code, evaluator line number and text."""
     reason, text = Reason.EVALUATOR_ERROR, f"{type(error).__name__}: {error}"
@@ -218,10 +192,3 @@ def find_line(error: BaseException) -> int:
             line = traceback.tb_lineno
         traceback = traceback.tb_next
     return line
-
-
-def _to_array(values: object, job: RoundJob) -> Array:
-    array = np.asarray(round_values(values) if job.deal else values)
-    if array.dtype.kind not in ("fiub" if job.is_extended else "fiu"):
-        raise TypeError(f"the model takes numbers, not {array.dtype}")
-    return array.astype(np.float64 if array.dtype.kind == "f" else np.int64)

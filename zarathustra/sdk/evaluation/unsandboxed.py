@@ -29,7 +29,8 @@ from zarathustra.scoring.jobs import (
 from zarathustra.scoring.metrics import Round
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.messages import RoundJob
-from zarathustra.scoring.owner_code.runner import CallModel, Conversation, OwnerCode
+from zarathustra.scoring.owner_code.conversation import CallModel, Conversation
+from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.scoring.rounds import load_model, score_model
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.self_tests import run_self_tests

@@ -13,7 +13,8 @@ from zarathustra.sandbox.frames import encode_greeting
 from zarathustra.sandbox.process import Link
 from zarathustra.scoring.jobs import ScoringJob, encode_error_response
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob
-from zarathustra.scoring.owner_code.runner import Conversation, build_round_job, clean_detail
+from zarathustra.scoring.owner_code.conversation import Conversation, clean_detail
+from zarathustra.scoring.owner_code.runner import build_round_job
 
 JOB = RoundJob(bytes(16), 256, None, b"")
 CALL, NOISY_CALL, OUTPUT = bytes([Kind.CALL, 0]), bytes([Kind.CALL, 1]), bytes([Kind.OUTPUT])

@@ -34,35 +34,7 @@ SUITES = {
     "sdk": ["tests/unit/sdk"],
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS: dict[str, str] = {
-    "tests/unit/sdk/competitions/test_modules.py::test_refusal_names_its_cause_and_writes_nothing[options15-one-hot]": (
-        "It asserts that one-hot labels are refused. They are now read as classes, as in prediction files."
-    ),
-    **{
-        "tests/unit/sdk/competitions/test_flooding.py"
-        f"::test_estimate_is_a_few_times_the_gain_of_a_small_flood[{name}]": (
-            "It loops over the internal table of metrics, whose new entries are only for tokens and pixels."
-        )
-        for name in ("miou", "entity_f1")
-    },
-    **{
-        f"tests/unit/sdk/continuous/test_client_notes.py::test_other_{name}": (
-            "It expects a warning that names a numeric argument. That comparison warned of half of all equal classes."
-        )
-        for name in (
-            "limit_is_noticed_although_the_example_does_not_reach_it[None]",
-            "limit_is_noticed_although_the_example_does_not_reach_it[<lambda>]",
-            "argument_is_named_even_if_no_random_input_shows_it",
-            *(f"argument_is_named_in_a_dict_a_closure_or_a_tuple[{case}]" for case in ("top", "cap", "bounds")),
-        )
-    },
-    **{
-        f"tests/unit/cli/test_program.py::test_group_help_starts_with_its_own_steps[{case}": (
-            "It expects the recipes of `--help` before the commands. They now follow them."
-        )
-        for case in ("project-steps0]", "submission-dry-run")  # FAILED_TEST ends a name at its first space
-    },
-}
+EXCEPTIONS: dict[str, str] = {}
 RELEASED_SETTINGS = "released.toml"
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
 

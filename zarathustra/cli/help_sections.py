@@ -82,7 +82,7 @@ OPTIONS: Final[Mapping[str, Sections]] = {
             "--module --evaluator --weights --goal --higher-is-better --best --reward --duration"
         ),
         "A competition for your PyTorch model": (
-            "--test --validation --loss --call --class-name --ignore-index --ordered --unproven --hosted-at"
+            "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at"
         ),
         "A competition or a class from your data": "--data --target --deadline --invited --entries --after",
         "Prize": "--prize --guaranteed --full-gain",

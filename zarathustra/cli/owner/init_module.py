@@ -29,6 +29,7 @@ TEST_OPTIONS: Final = (
     "loss",
     "call",
     "classes",
+    "labels",
     "ignore_index",
     "ordered",
     "is_unproven",
@@ -122,8 +123,8 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
         click.option(
             "--ordered/--unordered",
             default=None,
-            help="With --test: whether its rows are in time order, oldest first. By default, overlapping rows are "
-            "detected, and all others are shuffled.",
+            help="With --test: whether its rows are in time order, oldest first. By default they keep their order, "
+            "unless they are sorted by their label. --unordered shuffles them.",
         ),
         click.option(
             "--hosted-at",

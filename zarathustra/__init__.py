@@ -14,7 +14,7 @@ A contributor continues from the best model so far, and is paid if the result is
     project.submit(module.state_dict(), wait=True)
 
 `project.load_champion_into(trained)` gives the owner the best weights. `docs/tutorial.md` walks through these steps.
-For a fixed data set with a hidden test set, use `create_competition` instead.
+For a fixed data set with a hidden test set, use `create_module_competition`, or `create_competition` for a table.
 
 The names in `__all__` are the public API; `docs/reference/api.md` describes them. Everything else is internal. Each
 name is imported when it is first used, because services and commands import this package too and need none of them.
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from zarathustra.scoring.model import build_module, save_parameters
     from zarathustra.sdk.accounts.rewards import Reward
     from zarathustra.sdk.api.account import Zarathustra, connect, join
-    from zarathustra.sdk.api.authoring import check_project, create_competition
+    from zarathustra.sdk.api.authoring import check_project, create_competition, create_module_competition
     from zarathustra.sdk.api.continuous import create_continuous
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
@@ -100,6 +100,7 @@ __all__ = [
     "connect",
     "create_competition",
     "create_continuous",
+    "create_module_competition",
     "encode_data_set",
     "encode_model",
     "format_ether",
@@ -151,6 +152,7 @@ _MODULES: Final = {
     "connect": "zarathustra.sdk.api.account",
     "create_competition": "zarathustra.sdk.api.authoring",
     "create_continuous": "zarathustra.sdk.api.continuous",
+    "create_module_competition": "zarathustra.sdk.api.authoring",
     "encode_data_set": "zarathustra.files.arrays",
     "encode_model": "zarathustra.files.weights",
     "format_ether": "zarathustra.core.formatting.amounts",

@@ -162,7 +162,7 @@ def init_module_competition(
     """Build the module that the options name, and write its competition."""
     with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
         from zarathustra.sdk.continuous.model_source import build_module, load_function
-        from zarathustra.sdk.module_competitions.creation import create_module_competition  # needs torch
+        from zarathustra.sdk.module_competitions.creation import write_module_competition  # needs torch
 
         settings = dict(given)
         module, source = build_module(settings.pop("module"), settings.pop("weights", None))
@@ -180,7 +180,7 @@ def init_module_competition(
         settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
         options = Options(**settings, has_module=True, progress=show_progress)
         module_settings = ModuleOptions(**own, module=module, source=source)
-        return asyncio.run(create_module_competition(folder, data, module_settings, options, network)), options
+        return asyncio.run(write_module_competition(folder, data, module_settings, options, network)), options
 
 
 def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | None) -> ContinuousDraft:

@@ -28,7 +28,7 @@ from zarathustra.sdk.module_competitions.targets import describe_classes
 def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: bytes) -> Parts:
     """Return the competition's files. Raises Invalid unless torch and the operators' engine agree on the score."""
     pipeline, options, evaluator = job.pipeline, job.options, job.build_evaluator(rows)
-    division = divide_rows(pipeline, rows, evaluator, options, ordered=job.own.ordered, outputs=job.width)
+    division = divide_rows(pipeline, rows, evaluator, options, ordered=job.module_options.ordered, outputs=job.width)
     if division.has_rare_tags:
         evaluator["format"] = EVALUATOR_9
     about_loss = _check_loss(job, division.hidden)
@@ -44,7 +44,7 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
     scores = scoring.score_as_operators(spec, converted, test_set.content, in_torch)
 
     labels = fit.hidden[pipeline.targets[0]]
-    rare_classes = metric_keys.check_rare_classes(spec.evaluator.goals[0], labels, job.own.classes or ())
+    rare_classes = metric_keys.check_rare_classes(spec.evaluator.goals[0], labels, job.module_options.classes or ())
     notes = _describe_labels(job, spec, labels) | _count_parts(rows, fit) | _describe_score(job, spec, scores, in_torch)
     return Parts(
         architecture=fit.architecture,
@@ -65,8 +65,8 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
 def _check_loss(job: Job, hidden: Arrays) -> list[str]:
     if job.pipeline.loss is None:
         return []
-    warnings = scoring.check_loss(job.pipeline, hidden, is_higher_better=bool(job.own.higher_is_better))
-    if warnings and job.own.higher_is_better is None:  # the probe could not confirm the default
+    warnings = scoring.check_loss(job.pipeline, hidden, is_higher_better=bool(job.module_options.higher_is_better))
+    if warnings and job.module_options.higher_is_better is None:  # the probe could not confirm the default
         warnings.append(f"You stated no direction, so the lowest value wins: {CHOOSE_DIRECTION}.")
     return warnings
 
@@ -75,7 +75,7 @@ def _complete_evaluator(job: Job, fit: Fit, outputs: Array | None) -> dict[str, 
     """Return the evaluator with its scale, its numbers of rows and its rule for the gain."""
     evaluator, hidden_rows = dict(fit.evaluator), count_rows(fit.hidden)
     if outputs is not None:
-        evaluator |= scoring.choose_scale(evaluator, outputs, fit.hidden, job.own)
+        evaluator |= scoring.choose_scale(evaluator, outputs, fit.hidden, job.module_options)
     evaluator["data"] = evaluator["data"] | {"rows": count_rows(fit.public)}
     evaluator["holdout"] = evaluator["holdout"] | {"rows": hidden_rows}
     return set_gain_rule(evaluator, hidden_rows, job.options)
@@ -83,7 +83,7 @@ def _complete_evaluator(job: Job, fit: Fit, outputs: Array | None) -> dict[str, 
 
 def _describe_labels(job: Job, spec: ProjectSpec, labels: Array) -> dict[str, str]:
     (goal,) = spec.evaluator.goals
-    notes = describe_classes(goal, labels, job.own.classes or (), job.width)
+    notes = describe_classes(goal, labels, job.module_options.classes or (), job.width)
     return notes | {"metric": metric_keys.explain_metric(goal, labels[0].size)}
 
 
@@ -97,7 +97,7 @@ def _describe_score(job: Job, spec: ProjectSpec, scores: PseudoValues, in_torch:
     on_operators = spec.measure.format_score(mean_score(scores))
     notes = {"score": f"{on_operators} on operators, and {spec.measure.format_value(in_torch)} in torch"}
     if job.pipeline.loss is not None:
-        notes["direction"] = "higher is better" if job.own.higher_is_better else "lower is better"
+        notes["direction"] = "higher is better" if job.module_options.higher_is_better else "lower is better"
         notes["export"] = "needs your class, because the graph ends in your loss. With a `metric`, it includes ONNX"
     return notes
 

@@ -132,7 +132,12 @@ async def write_hosted_rows(folder: Path, job: Job, rows: Rows, unread: Unread) 
         job.options.progress(f"writing the training rows to host: {start:,} of {total:,}")
         await asyncio.sleep(0)  # lets Ctrl-C cancel the creation
         numbers, target = slice(start, start + file_rows), job.pipeline.targets[0]
-        _add_part(read_hosted_rows(unread, numbers, rows.public, target, job.own, job.options), job, checker, writer)
+        _add_part(
+            read_hosted_rows(unread, numbers, rows.public, target, job.module_options, job.options),
+            job,
+            checker,
+            writer,
+        )
 
     hosted = writer.finish(list(rows.repeats.inputs)) if writer.files else None
     notes = {**rows.notes, **_describe_files(folder, job, total, hosted)}
@@ -159,7 +164,7 @@ def _describe_files(folder: Path, job: Job, given: int, hosted: HostedRows | Non
     if unlabelled := given - (hosted.rows if hosted else 0):
         notes[f"without {job.pipeline.targets[0]} (hosted)"] = f"{unlabelled:,} left out"
     if hosted:
-        upload = f"upload the files in {locate_hosted_folder(folder).name} to {job.own.hosted_at}"
+        upload = f"upload the files in {locate_hosted_folder(folder).name} to {job.module_options.hosted_at}"
         notes["to host"] = f"{hosted.describe()}. Before you publish, {upload}"
     return notes
 

@@ -81,21 +81,25 @@ class _ColumnRows:
         return tuple(row.values()) if self.has_tuples else row
 
 
-def open_sources(data: Any, own: ModuleOptions, options: Options) -> tuple[Any, ModuleOptions]:
+def open_sources(data: Any, module_options: ModuleOptions, options: Options) -> tuple[Any, ModuleOptions]:
     """Return the training rows, and the options with the other rows, as `read_array_set` takes them.
 
     Files are opened. Other rows stay as they are without a DataLoader or `collate`. Raises Invalid.
     """
-    given = {"training": data, "validation": own.validation, "test": own.test}
+    given = {"training": data, "validation": module_options.validation, "test": module_options.test}
     # A Dataset beside a DataLoader gets its function. That of the test rows is the least likely to augment them.
     shared = next((rows.collate_fn for rows in reversed(given.values()) if isinstance(rows, DataLoader)), None)
-    parts = {part: _open_part(rows, part, shared, own, options) for part, rows in given.items() if rows is not None}
+    parts = {
+        part: _open_part(rows, part, shared, module_options, options)
+        for part, rows in given.items()
+        if rows is not None
+    }
     collated = {part: rows for part, rows in parts.items() if isinstance(rows, CollatedRows)}
     longest: Longest = {}
     for part, rows in collated.items():
-        longest = _scan(rows, longest, choose_limit(part, rows.dataset, own, options))
+        longest = _scan(rows, longest, choose_limit(part, rows.dataset, module_options, options))
     parts |= {part: replace(rows, longest=list_rows(longest)) for part, rows in collated.items()}
-    return parts.get("training"), replace(own, validation=parts.get("validation"), test=parts.get("test"))
+    return parts.get("training"), replace(module_options, validation=parts.get("validation"), test=parts.get("test"))
 
 
 def get_dataset(source: Any) -> Any:
@@ -109,10 +113,12 @@ def fetch_rows(dataset: Any, numbers: Sequence[int]) -> list[Any]:
     return list(fetch_all(list(numbers))) if fetch_all else [dataset[number] for number in numbers]
 
 
-def _open_part(data: Any, part: str, shared: Callable[..., Any] | None, own: ModuleOptions, options: Options) -> Any:
-    function, batches = own.collate, None
+def _open_part(
+    data: Any, part: str, shared: Callable[..., Any] | None, module_options: ModuleOptions, options: Options
+) -> Any:
+    function, batches = module_options.collate, None
     if isinstance(data, str | PathLike):
-        data = open_rows(data, part, choose_limit(part, None, own, options))
+        data = open_rows(data, part, choose_limit(part, None, module_options, options))
     if isinstance(data, DataLoader):
         function, loaded = function or data.collate_fn, follow_loader(data, part)
         data, batches = loaded.dataset, loaded.batches
@@ -127,18 +133,18 @@ def _open_part(data: Any, part: str, shared: Callable[..., Any] | None, own: Mod
         raise Invalid(Reason.BAD_DATA, f"the {part} data has no rows")
     collator = Collator(function or shared, dropped=options.dropped, group=options.group)  # type: ignore[arg-type]
     return _plan_columns(
-        dataset, collator, batches or split_evenly(range(len(dataset)), TRAINER_BATCH_ROWS), own, options
+        dataset, collator, batches or split_evenly(range(len(dataset)), TRAINER_BATCH_ROWS), module_options, options
     )
 
 
 def _plan_columns(
-    dataset: Any, collator: Collator, batches: Batches, own: ModuleOptions, options: Options
+    dataset: Any, collator: Collator, batches: Batches, module_options: ModuleOptions, options: Options
 ) -> CollatedRows:
     """Decide from the first rows which columns the collator gets, and which ones bypass it."""
     rows = fetch_rows(dataset, range(min(len(dataset), TRAINER_BATCH_ROWS)))
     columns = to_columns(rows) if isinstance(rows[0], Mapping) else {}
     if collator.is_from_transformers:  # the owner's own function may need any column
-        collator = replace(collator, withheld=_list_withheld(columns, own, options))
+        collator = replace(collator, withheld=_list_withheld(columns, module_options, options))
         _require_token_labels(columns, collator, options)
     returned, kept = collator.call(rows), collator.collate(rows)
     renames_label = "label" in columns.keys() - returned.keys() and "labels" in kept.keys() - columns.keys()
@@ -148,21 +154,23 @@ def _plan_columns(
     return CollatedRows(dataset, collator, batches, renamed, beside, unused)
 
 
-def _list_withheld(columns: Mapping[str, Any], own: ModuleOptions, options: Options) -> set[str]:
+def _list_withheld(columns: Mapping[str, Any], module_options: ModuleOptions, options: Options) -> set[str]:
     """Return the columns that a collator of transformers does not get. With `collate`, Trainer's rule applies too."""
     withheld = {name for name, values in columns.items() if is_text(values)}
     withheld |= {name for name in (*options.dropped, options.group, options.weight) if name}
-    if own.collate is not None and (taken := _find_parameters(own, columns)):
+    if module_options.collate is not None and (taken := _find_parameters(module_options, columns)):
         needed = {*taken, TOKENS, *TRAINER_LABELS, *USUAL_TARGETS, options.target, *options.other_targets}
         withheld |= columns.keys() - needed
     return withheld & columns.keys()
 
 
-def _find_parameters(own: ModuleOptions, columns: Mapping[str, Any]) -> set[str]:
+def _find_parameters(module_options: ModuleOptions, columns: Mapping[str, Any]) -> set[str]:
     """Return the columns that are parameters of `call`, or of the module's `forward` if `call` may pass them on."""
-    module: Any = own.module.module if isinstance(own.module, nn.DataParallel) else own.module
+    module: Any = (
+        module_options.module.module if isinstance(module_options.module, nn.DataParallel) else module_options.module
+    )
     module = getattr(module, COMPILED, module)
-    parameters = inspect.signature(apply_call(module, own.call).forward).parameters
+    parameters = inspect.signature(apply_call(module, module_options.call).forward).parameters
     taken = columns.keys() & parameters.keys()
     if not taken or any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values()):
         base = module.get_base_model() if hasattr(module, "get_base_model") else module  # below peft's wrapper

@@ -17,7 +17,7 @@ from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
 from zarathustra.drafting.options import Options
 from zarathustra.files.weights import encode_weights
-from zarathustra.sdk.module_competitions.creation import create_module_competition
+from zarathustra.sdk.module_competitions.creation import write_module_competition
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project, validate_unpaid
 from zarathustra.sdk.training.starter_kit import pull_project
@@ -58,7 +58,7 @@ async def test_later_rounds_start_from_the_winner_and_hide_no_released_row(marke
             settings = ModuleOptions(module=module, test=test, **own)
             options = Options(deadline=4_000_000_000, metric=metric, has_module=True)
             arguments = tmp_path / (folder or str(number)), build_rows(100, 0), settings, options
-            return await create_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
+            return await write_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
         await create(1, "log-loss", classes=["a", "b", "c"], ordered=True)
         for number in (1, 2):
@@ -104,7 +104,7 @@ async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(mar
             settings = ModuleOptions(module=Classifier(), test=test, **own)
             options = Options(deadline=deadline, metric="log-loss", has_module=True)
             arguments = tmp_path / name, data, settings, options
-            return await create_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
+            return await write_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
         await create("first", training, build_rows(500, 1), hosted_at=server.url)
         with pytest.raises(Invalid, match="Upload all files"):

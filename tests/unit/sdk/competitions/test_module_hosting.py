@@ -17,7 +17,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.datasets.arrays import concatenate_rows, select_rows
 from zarathustra.drafting.options import Options
 from zarathustra.formats.hosted_rows import LINK
-from zarathustra.sdk.module_competitions.creation import create_module_competition
+from zarathustra.sdk.module_competitions.creation import write_module_competition
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.telemetry.user_warnings import print_warnings
 
@@ -171,7 +171,7 @@ async def test_cancelled_creation_stops_at_the_next_file_and_leaves_none(tmp_pat
 
     options = Options(deadline=4_000_000_000, metric="log-loss", has_module=True, progress=cancel_while_writing)
     own = ModuleOptions(module=Classifier(), test=TEST, hosted_at=URL)
-    task = asyncio.create_task(create_module_competition(tmp_path / "p", TRAIN, own, options, None))
+    task = asyncio.create_task(write_module_competition(tmp_path / "p", TRAIN, own, options, None))
     await asyncio.wait([task])
     assert (task.cancelled(), "100 of 350" in steps[-1], list(tmp_path.iterdir())) == (True, True, [])
 

@@ -22,6 +22,9 @@ may import more (see `python_imports`), pass booleans and empty batches, and wri
 An `evaluator/7` is an extended evaluator that returns one score per round, and may import `random`. With
 `HANDLES_NON_FINITE = True`, it receives the model's NaN and infinite outputs, which otherwise make the model invalid.
 
+An `evaluator/10` also has Python packages in its data file (see `packages`), and its imports are checked when they run.
+Its `evaluate` gets `data` only if that file has other arrays too.
+
 The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """
 
@@ -42,6 +45,7 @@ from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import AnyArchitecture
+from zarathustra.formats.packages.contents import read_packages
 from zarathustra.formats.python_imports import (
     ALLOWED_IMPORTS,
     EXACT_IMPORTS,
@@ -65,7 +69,7 @@ class PythonEvaluator:
     """The settings that a Python evaluator declares. `loss_range` is None if it returns one score per round.
 
     `has_data` is true if the file names a data set, and `has_solvers` if it imports SciPy. `calls` is 0 if CALLS is not
-    set, and `difference_range` is 0 if there is no limit. `has_goal` is true for an `evaluator/7`.
+    set, and `difference_range` is 0 if there is no limit. `has_goal` is true for `evaluator/7` and `/10`.
     """
 
     samples: int
@@ -101,7 +105,9 @@ def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, r
         validate_public_rows(architecture)
     calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
     validate_budget(architecture, Effort(evaluator.samples, rounds, calls=calls, times=times, sent=len(raw_data)))
-    if evaluator.has_data:
+    if versions.has_packages(raw):
+        read_packages(raw_data)
+    elif evaluator.has_data:
         read_arrays(raw_data)
     return evaluator
 
@@ -124,19 +130,20 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU, *, is_extended: bool =
     tree, is_bit_exact = _parse(raw), get_engine_or_cpu(engine).is_bit_exact
     imports = dict(iter_imports(remove_unreachable_blocks(tree) if is_extended else tree))
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
-    has_goal = versions.has_goal(raw)
+    has_goal, has_packages = versions.has_goal(raw), versions.has_packages(raw)
     if has_goal and not is_extended:
-        raise _invalid(f"{versions.EVALUATOR_7} needs architecture/4 or later")
+        raise _invalid(f"{versions.find_declared_format(raw)} needs architecture/4 or later")
     basic_imports = EXACT_IMPORTS if is_bit_exact else ALLOWED_IMPORTS
     extended_imports = GOAL_IMPORTS if has_goal else EXTENDED_IMPORTS
-    validate_imports(imports, extended_imports if is_extended else basic_imports)
+    if not has_packages:
+        validate_imports(imports, extended_imports if is_extended else basic_imports)
     constants = dict(_iter_constants(tree, list_extended_constants(raw) if is_extended else CONSTANTS))
     if has_goal and constants.keys() & {"LOSS_RANGE", "DIFFERENCE_RANGE"}:
         raise _invalid(f"{versions.EVALUATOR_7} has no LOSS_RANGE or DIFFERENCE_RANGE: clip the losses in evaluate")
     if constants.get("DATA") != find_named_cid(raw):
         raise _invalid('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
-    _validate_function(tree, has_data=has_data)
+    _validate_function(tree, has_data=has_data, has_packages=has_packages)
     if not is_bit_exact and constants.keys() & {"CALLS", "DIFFERENCE_RANGE", "GRID"}:
         raise _invalid(f"CALLS, DIFFERENCE_RANGE and GRID need the engine {EXACT}")
     low = MIN_DEALT_SAMPLES if (has_data or "CALLS" in constants) and is_bit_exact else MIN_SAMPLES
@@ -184,7 +191,8 @@ def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
     `evaluator/3` are checked. Other evaluators may use the name `LEVEL` for anything.
     """
     level = versions.find_level(raw)
-    imports_goal = any(map(_imports_goal_format, tree.body))
+    goal_format = "EVALUATOR_10" if versions.has_packages(raw) else "EVALUATOR_7"
+    imports_goal = any(_imports_format(node, goal_format) for node in tree.body)
     if is_declared and level is None and not (imports_goal and versions.has_goal(raw)):
         declaration = versions.GOAL_DECLARATION if b"EVALUATOR_7" in raw else versions.DECLARATION
         raise _invalid(f"`{declaration}` must be on a line of its own, among the first imports")
@@ -194,17 +202,20 @@ def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
         raise _invalid("LEVEL must be set once, on a line of its own, such as LEVEL = 0.0001")
 
 
-def _imports_goal_format(node: ast.stmt) -> bool:
+def _imports_format(node: ast.stmt, name: str) -> bool:
     if not isinstance(node, ast.ImportFrom) or node.module != versions.__name__:
         return False
-    return any(alias.name == "EVALUATOR_7" for alias in node.names)
+    return any(alias.name == name for alias in node.names)
 
 
-def _validate_function(tree: ast.Module, *, has_data: bool) -> None:
+def _validate_function(tree: ast.Module, *, has_data: bool, has_packages: bool) -> None:
+    if has_packages and not has_data:
+        raise _invalid(f"{versions.EVALUATOR_10} needs DATA, which holds its packages")
     names = ("model", "rng", "data") if has_data else ("model", "rng")
+    counts = (2, 3) if has_packages else (len(names),)
     for node in tree.body:
         if isinstance(node, ast.FunctionDef) and node.name == "evaluate":
-            if len(node.args.posonlyargs) + len(node.args.args) != len(names):
+            if len(node.args.posonlyargs) + len(node.args.args) not in counts:
                 raise _invalid(f"evaluate must take {', '.join(names)}", line=node.lineno)
             return
     raise _invalid(f"the evaluator defines no function evaluate({', '.join(names)})")

@@ -4,6 +4,7 @@ Operators must agree on whether a file is valid, so a list changes only with a n
 """
 
 import ast
+import sys
 from collections.abc import Iterator, Mapping, Set
 from typing import Final
 
@@ -39,6 +40,17 @@ EXTENDED_IMPORTS: Final = EXACT_IMPORTS.union(
     _STANDARD, (f"numpy.{name}" for name in _NUMPY), ["scipy"], (f"scipy.{name}" for name in _SCIPY)
 )
 GOAL_IMPORTS: Final = EXTENDED_IMPORTS | {"random"}  # with `evaluator/7`
+_FOR_PACKAGES: Final = (
+    "argparse", "ast", "atexit", "binascii", "builtins", "calendar", "codecs", "colorsys", "configparser",
+    "contextvars", "copyreg", "csv", "datetime", "difflib", "errno", "fnmatch", "gc", "glob", "gzip", "html",
+    "importlib", "importlib.abc", "importlib.machinery", "importlib.metadata", "importlib.resources", "importlib.util",
+    "inspect", "io", "keyword", "os", "os.path", "pathlib", "pickle", "pkgutil", "platform", "posixpath", "queue",
+    "reprlib", "shlex", "sys", "threading", "time", "timeit", "token", "tokenize", "tomllib", "traceback", "weakref",
+    "xml", "xml.etree", "xml.etree.ElementTree", "zipfile", "zlib",
+    *(["annotationlib"] if sys.version_info >= (3, 14) else []),  # libraries import it only where it exists
+)  # fmt: skip
+# With `evaluator/10`, whose imports are checked when they run. The sandbox still has no files, threads or entropy.
+PACKAGE_IMPORTS: Final = GOAL_IMPORTS.union(_FOR_PACKAGES)
 
 _REMEDIES: Final = {
     "random": "sample from the argument `rng`, which is a NumPy Generator, or create the project with a goal",
@@ -47,7 +59,10 @@ _REMEDIES: Final = {
     **dict.fromkeys(("time", "datetime"), "remove it, because a score must not depend on the clock"),
     **dict.fromkeys(("os", "sys", "io", "pathlib", "pickle"), "operators run this file without access to any other"),
 }
-_DEFAULT_REMEDY: Final = "use NumPy or SciPy instead, or copy the code that you need into this file"
+_DEFAULT_REMEDY: Final = (
+    "use NumPy or SciPy instead, or copy the code that you need into this file. With a goal, `packages=[]` "
+    "publishes the pure-Python libraries that it needs, and `packages=['name']` your own modules too"
+)
 
 
 def is_scipy(module: str) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from importlib.util import find_spec
+from itertools import product
 from typing import TypeVar
 
 from zarathustra.core.bounded_dict import BoundedDict
@@ -16,6 +17,7 @@ from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import ENGINE_SPECS, EXACT, EngineSpec, find_engine
 from zarathustra.formats.python_evaluator import PythonEvaluator
+from zarathustra.formats.versions import has_packages
 from zarathustra.sandbox.process import SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
@@ -35,9 +37,9 @@ from zarathustra.scoring.jobs import (
     parse_slices,
     raise_if_error_response,
 )
-from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
 from zarathustra.scoring.owner_code.conversation import ENDED
-from zarathustra.scoring.owner_code.runner import ENVIRONMENT, SOLVER_MODULE, OwnerCode
+from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
+from zarathustra.scoring.owner_code.runner import ENVIRONMENT, OwnerCode, create_runner
 from zarathustra.scoring.worker_environment import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
 
 T = TypeVar("T")
@@ -142,8 +144,10 @@ class Scorer:
         self._worker = Worker((program[0], {**program[1], **LARGE_MODELS}) if takes_large else program)
         self._pinned_worker = Worker(pinned_program)
         self._engines = BoundedDict[bytes, EngineSpec](MAX_KNOWN_ARCHITECTURES)
-        self._owner_code = OwnerCode(environment=code_environment)
-        self._solver_code = OwnerCode(module=SOLVER_MODULE, environment=code_environment)
+        self._runners = {  # each starts its zygote on first use
+            (solvers, packages): create_runner(has_solvers=solvers, has_packages=packages, environment=code_environment)
+            for solvers, packages in product((False, True), repeat=2)
+        }
         self.engine = ""  # the engine name reported by the worker of the last job
 
     async def __aenter__(self) -> "Scorer":
@@ -217,7 +221,7 @@ class Scorer:
             body = await worker.ask(rounds, max_bytes=max_slice_bytes(len(rounds), job.rounds))
             raise_if_error_response(body)
             if (declared := parse_evaluator_settings(body)) is not None:
-                await self._get_evaluator_runner(declared).start()  # exclude startup from the timing
+                await self._get_evaluator_runner(job, declared).start()  # exclude startup from the timing
                 started = time.monotonic()
                 body = encode_run(await self._run_python_evaluator(worker, job, declared, rounds))
             return ScoredSlice(body, time.monotonic() - started, load_seconds)
@@ -291,8 +295,8 @@ class Scorer:
                 await self._stop_evaluator_runners()
 
     async def _stop_evaluator_runners(self) -> None:
-        await self._owner_code.stop()
-        await self._solver_code.stop()
+        for runner in self._runners.values():
+            await runner.stop()
 
     async def _fetch_engine(self, architecture: bytes) -> EngineSpec:
         """Ask the sandboxed worker for an architecture's engine. Raises Retry if this scorer does not run it."""
@@ -327,7 +331,7 @@ class Scorer:
         async def reset_budget() -> None:
             raise_if_error_response(await worker.ask(range(1), max_bytes=max_slice_bytes(1, job.rounds)))
 
-        code, is_bit_exact = self._get_evaluator_runner(declared), worker is self._worker
+        code, is_bit_exact = self._get_evaluator_runner(job, declared), worker is self._worker
         link = process.link if declared.calls >= MANY_CALLS else None
         # A round's time includes the model's, and a large model may spend the round's share of the job's limit.
         is_large = self._engines[job.architecture].is_large
@@ -346,11 +350,11 @@ class Scorer:
         except WorkerDied as death:  # the thread that forwards the calls cannot wait for the signal
             raise WorkerDied(await process.wait_for_signal()) from death
 
-    def _get_evaluator_runner(self, declared: PythonEvaluator) -> OwnerCode:
+    def _get_evaluator_runner(self, job: ScoringJob, declared: PythonEvaluator) -> OwnerCode:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""
         if declared.has_solvers and find_spec("scipy") is None:
             raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
-        return self._solver_code if declared.has_solvers else self._owner_code
+        return self._runners[declared.has_solvers, has_packages(job.evaluator)]
 
 
 async def _load(worker: Worker, job: ScoringJob) -> float:

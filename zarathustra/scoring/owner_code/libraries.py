@@ -1,9 +1,10 @@
-"""The tested versions of NumPy and SciPy, and the guard that keeps other versions from blaming anybody.
+"""The tested versions of Python, NumPy and SciPy, and the guard that keeps other versions from blaming anybody.
 
 A new version can remove a function that a published evaluator uses. Certifying that error would suspend the project, or
 cost a contributor the bond.
 """
 
+import sys
 from collections.abc import Iterable, Mapping
 from importlib.metadata import distributions
 from typing import Final
@@ -12,20 +13,27 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import FAILED_ROUND, ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
+from zarathustra.formats.versions import has_packages
 from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import ScoringJob
 
 # The minor versions in `locks`, for every supported Python. The extra `services` allows none above them.
 TESTED_VERSIONS: Final[Mapping[str, tuple[str, ...]]] = {"numpy": ("2.4",), "scipy": ("1.17", "1.18")}
+# A project's packages are frozen, and often branch on the interpreter, so they could score otherwise on a later one.
+TESTED_PYTHONS: Final = ("cpython 3.11", "cpython 3.12", "cpython 3.13", "cpython 3.14")
+PYTHON: Final = f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
 # Failures of a round that come without a `detail` from the owner's code.
 UNEXPLAINED_FAILURES: Final = frozenset({Reason.CRASH, Reason.MEMORY, Reason.TIMEOUT, Reason.UNSTABLE})
 
 
-async def score_or_abstain(score: Score, job: ScoringJob) -> ModelRun:
+async def score_or_abstain(score: Score, job: ScoringJob, python: str = PYTHON) -> ModelRun:
     """Score a job, but raise Retry(UNTESTED_LIBRARY) if the owner's code fails with an untested library.
 
-    Scores pass, and so do the errors of malformed files, which are found before any of that code runs.
+    Scores pass, and so do the errors of malformed files, which are found before any of that code runs. An evaluator
+    with packages gets no score at all on an untested Python.
     """
+    if has_packages(job.evaluator) and python not in TESTED_PYTHONS:
+        raise Retry(Reason.UNTESTED_LIBRARY, f"evaluators with packages have not been tested on {python}")
     if not is_python(job.evaluator):
         return await score(job)
     try:

@@ -2,7 +2,8 @@
 
     parent → child   job: random generator key 16 B | samples u32 | loss range f64, 0 for none |
                           row assignment key 16 B | round u16 | rounds u16, 0 for no assignment | is extended u8 |
-                          has a goal u8 | length of the evaluator's file u32 | the file | its data set, if it has one
+                          has a goal u8 | length of the evaluator's file u32 | length of the compiled packages u32 |
+                          the file | the compiled packages | its data set, if it has one
     child → worker   CALL     noise u8 | arrays       noise is 1 for the stability check
     worker → child   OUTPUT   arrays
                      REFUSAL  reason code, ASCII      the model produced no output
@@ -23,11 +24,13 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.python_evaluator import MAX_CALLS
+from zarathustra.formats.versions import has_packages
 from zarathustra.scoring.jobs import INTEGER
 from zarathustra.scoring.metrics import Round
 
-JOB_HEADER = struct.Struct("<16sId16sHH??I")
+JOB_HEADER = struct.Struct("<16sId16sHH??II")
 MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
+WITH_PACKAGES = "WITH_PACKAGES"  # the environment variable that makes a zygote serve `evaluator/10`
 CPU_SECONDS = 5  # the child's limit, which does not include the model's time
 
 
@@ -42,6 +45,7 @@ class Kind(IntEnum):
 
 
 CALL_PREFIX, OUTPUT_PREFIX = bytes([Kind.CALL]), bytes([Kind.OUTPUT])
+COMPILED_PREFIX = CALL_PREFIX + b"\0"  # before the code of an `evaluator/10`'s packages
 
 
 @dataclass(frozen=True)
@@ -74,6 +78,11 @@ class RoundJob:
     calls: int = MAX_CALLS  # maximum number of model calls, enforced by the parent
     is_extended: bool = False  # see `formats.python_evaluator`
     has_goal: bool = False
+    compiled: bytes = b""  # the code of an `evaluator/10`'s packages; see `packed.rounds`
+
+    @property
+    def has_packages(self) -> bool:
+        return has_packages(self.source)
 
 
 NO_DEAL = Deal(bytes(16), 0, 0)
@@ -84,14 +93,17 @@ def encode_round_job(job: RoundJob) -> tuple[bytes, bytes]:
     deal = job.deal or NO_DEAL
     dealt = deal.key, deal.number, deal.rounds
     flags = job.is_extended, job.has_goal
-    header = JOB_HEADER.pack(job.key, job.samples, job.loss_range or 0.0, *dealt, *flags, len(job.source))
-    return header + job.source, job.data
+    lengths = len(job.source), len(job.compiled)
+    header = JOB_HEADER.pack(job.key, job.samples, job.loss_range or 0.0, *dealt, *flags, *lengths)
+    return header + job.source + job.compiled, job.data
 
 
 def parse_round_job(body: bytes) -> RoundJob:
-    key, samples, loss_range, *dealt, is_extended, has_goal, length = JOB_HEADER.unpack_from(body)
-    deal, end = Deal(*dealt), JOB_HEADER.size + length
-    source, data = body[JOB_HEADER.size : end], body[end:]
+    *settings, source_length, compiled_length = JOB_HEADER.unpack_from(body)
+    key, samples, loss_range, *dealt, is_extended, has_goal = settings
+    deal, compiled_start = Deal(*dealt), JOB_HEADER.size + source_length
+    data_start = compiled_start + compiled_length
+    source, compiled, data = body[JOB_HEADER.size : compiled_start], body[compiled_start:data_start], body[data_start:]
     return RoundJob(
         key,
         samples,
@@ -101,6 +113,7 @@ def parse_round_job(body: bytes) -> RoundJob:
         deal if deal.rounds else None,
         is_extended=is_extended,
         has_goal=has_goal,
+        compiled=compiled,
     )
 
 

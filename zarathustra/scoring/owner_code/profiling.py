@@ -17,6 +17,7 @@ from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 from zarathustra.scoring.owner_code.program import FILE_NAME, Model
 
 DEPRECATIONS: Final = (DeprecationWarning, FutureWarning, VisibleDeprecationWarning)
+_INITIAL_NAMES: Final = ("__name__", "__file__", "__builtins__")
 _REPORT: Final = re.compile(r"ValueError: profile (\d+)" + 4 * r" (\d+\.\d+)" + " (.*)")
 
 
@@ -66,7 +67,8 @@ def wrap(evaluate: Callable[..., object], *, is_sandboxed: bool) -> Callable[...
         if not is_sandboxed:  # the clocks would include the model, and all of this process's earlier work
             total = loop = Times(0.0, 0.0)
         if 2 * import_seconds + total.cpu < CPU_SECONDS:  # the top level first ran while no warnings were recorded
-            exec(file.f_code, {"__name__": file.f_globals["__name__"]})  # noqa: S102  (in the sandbox)
+            names = {name: value for name, value in file.f_globals.items() if name in _INITIAL_NAMES}
+            exec(file.f_code, names)  # noqa: S102  (in the sandbox)
         seconds = " ".join(f"{value:.5f}" for value in (*total, *loop))
         raise ValueError(f"profile {calls} {seconds} {''.join(deprecations)}")
 

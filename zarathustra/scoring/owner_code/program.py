@@ -7,10 +7,11 @@ response as untrusted. Error messages raised here end up in evaluation reports.
 import sys
 import threading
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from fractions import Fraction
 from functools import cache, partial
+from importlib import import_module
 from types import CodeType, ModuleType
 from typing import Any
 
@@ -22,6 +23,8 @@ from zarathustra.core.types import Micro
 from zarathustra.exact.elementwise import snap
 from zarathustra.formats.evaluators.data_set import read_arrays, sample_row_indices
 from zarathustra.formats.evaluators.random_stream import RandomStream
+from zarathustra.formats.packages.contents import TENSOR
+from zarathustra.formats.python_imports import GOAL_IMPORTS, is_scipy
 from zarathustra.sandbox.frames import Receiver, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
 from zarathustra.scoring.owner_code.arrays import Array
@@ -36,24 +39,31 @@ from zarathustra.scoring.owner_code.randomness import (
 
 MODULE_NAME = "evaluator"
 FILE_NAME = "evaluator.py"
+LAZY_IMPORTS = frozenset({"encodings.ascii", "encodings.latin_1", "encodings.unicode_escape", "numpy.ctypeslib"})
 _GLOBAL_STATE = threading.RLock()  # all threads share the generators and modules that a round replaces
 
 Model = Callable[..., Array | tuple[Array, ...]]
+RunJob = Callable[[RoundJob, Exchange], bytes]
 
 
-def serve(descriptor: int) -> None:
+def run_job(job: RoundJob, exchange: Exchange, names: Mapping[str, object] | None = None) -> bytes:
+    """Run a job, and return the message with its result. The evaluator's file starts with the global `names`."""
+    official = measure(_execute(job, partial(call_model, exchange, job, False), names), job)
+    noisy = official.score if job.deal else run_noisy(job, partial(call_model, exchange, job, True))
+    return encode_result(official, noisy)
+
+
+def serve(descriptor: int, run: RunJob = run_job) -> None:
     """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
     receiver = Receiver(descriptor)
     job = parse_round_job(receiver.read_answer())
-    write_answer(descriptor, respond(job, partial(_exchange, descriptor, receiver)))
+    write_answer(descriptor, respond(job, partial(_exchange, descriptor, receiver), run))
 
 
-def respond(job: RoundJob, exchange: Exchange) -> bytes:
+def respond(job: RoundJob, exchange: Exchange, run: RunJob = run_job) -> bytes:
     """Run a job, and return the message with its result or failure. `exchange` delivers its calls to the model."""
     try:
-        official = measure(_execute(job, partial(call_model, exchange, job, False)), job)
-        noisy = official.score if job.deal else run_noisy(job, partial(call_model, exchange, job, True))
-        return encode_result(official, noisy)
+        return run(job, exchange)
     except BaseException as error:  # noqa: BLE001  (the owner's code may raise anything)
         return encode_failure(error)
 
@@ -61,6 +71,16 @@ def respond(job: RoundJob, exchange: Exchange) -> bytes:
 def _exchange(descriptor: int, receiver: Receiver, call: bytes) -> bytes:
     write_answer(descriptor, call)
     return receiver.read_answer()
+
+
+def warm_up() -> None:
+    """Import all that an evaluator may use except SciPy, because a sandboxed child cannot open files."""
+    for name in sorted(GOAL_IMPORTS | LAZY_IMPORTS):
+        if not is_scipy(name):
+            import_module(name)
+    square = np.eye(2)
+    np.linalg.inv(square @ square)
+    rehearse()
 
 
 def rehearse() -> None:
@@ -93,18 +113,28 @@ def restoring_process() -> Iterator[None]:
                 sys.modules[MODULE_NAME] = shadowed
 
 
-def _execute(job: RoundJob, model: Model) -> object:
+def _execute(job: RoundJob, model: Model, given: Mapping[str, object] | None = None) -> object:
     """Import the owner's file and call its `evaluate`, with randomness that depends only on the job's key."""
     seed_process(job.key)
     if job.has_goal:  # other formats must behave as they do on earlier releases
         seed_python_generators(job.key)
     module = sys.modules[MODULE_NAME] = ModuleType(MODULE_NAME)  # a dataclass looks up its module
     names = vars(module)
+    names.update(given or {})
     exec(compile_source(job.source), names)  # noqa: S102  (operators run this in the sandbox)
     if "GRID" in names and not job.is_extended:
         model = round_inputs_and_outputs(model, names["GRID"])
-    data = [Data(job)] if job.data else []
-    return names["evaluate"](model, np.random.Generator(build_philox(job.key)), *data)
+    return names["evaluate"](model, np.random.Generator(build_philox(job.key)), *_list_data_arguments(job))
+
+
+def _list_data_arguments(job: RoundJob) -> list["Data"]:
+    if not job.data:
+        return []
+    data = Data(job)
+    if not job.has_packages:
+        return [data]
+    del data[TENSOR]
+    return [data] if data else []
 
 
 def round_inputs_and_outputs(model: Model, grid: float) -> Model:

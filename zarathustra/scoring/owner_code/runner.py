@@ -3,6 +3,7 @@
 import asyncio
 import platform
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
 from functools import partial
 
 from zarathustra.core.errors import Invalid, Retry
@@ -16,7 +17,7 @@ from zarathustra.sandbox.process import Link, SandboxedProcess, run_in_thread, s
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
 from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation
-from zarathustra.scoring.owner_code.messages import Deal, RoundJob
+from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, OUTPUT_PREFIX, WITH_PACKAGES, Deal, RoundJob
 from zarathustra.scoring.worker_environment import PINS
 
 ZYGOTE_MODULE = "zarathustra.scoring.owner_code.zygote"
@@ -162,6 +163,39 @@ class OwnerCode:
             if not has_ended:  # killing the zygote kills the child too
                 await self.stop()
         return conversation.conclude(signal_number)
+
+
+class PackedCode(OwnerCode):
+    """Runs evaluators in the format `evaluator/10`. A sandboxed child compiles their packages once for all rounds."""
+
+    def __init__(self, *, module: str = ZYGOTE_MODULE, environment: Mapping[str, str] = ENVIRONMENT) -> None:
+        super().__init__(module=module, environment={**environment, WITH_PACKAGES: "1"})
+        self._data = self._compiled = b""  # of the last job
+
+    async def run_round(
+        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
+    ) -> tuple[Round, Micro]:
+        if job.data != self._data:
+            self._compiled, self._data = await self._compile(job), job.data
+        job = replace(job, compiled=self._compiled)
+        return await super().run_round(job, call_model, worker=worker, model_seconds=model_seconds)
+
+    async def _compile(self, job: RoundJob) -> bytes:
+        """Return the compiled packages, which only sandboxed processes may parse."""
+        messages = []
+
+        async def receive(message: bytes) -> bytes:
+            messages.append(message.removeprefix(COMPILED_PREFIX))
+            return OUTPUT_PREFIX
+
+        await super().run_round(replace(job, calls=1), receive)
+        return b"".join(messages)
+
+
+def create_runner(*, has_solvers: bool, has_packages: bool, environment: Mapping[str, str] = ENVIRONMENT) -> OwnerCode:
+    """Return a sandboxed runner whose zygote loads what this kind of evaluator may import."""
+    runner = PackedCode if has_packages else OwnerCode
+    return runner(module=SOLVER_MODULE if has_solvers else ZYGOTE_MODULE, environment=environment)
 
 
 def compute_round_seconds(calls: int, base_seconds: float = ROUND_SECONDS) -> float:

@@ -15,6 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.measures import ONE
+from zarathustra.formats.versions import has_packages
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.scorer import Scorer
@@ -102,15 +103,18 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> Operator
     except (Invalid, Retry) as error:
         if isinstance(error, Retry) and error.reason not in UNFINISHED:
             raise
-        raise _explain_failure(error) from error
+        raise explain_failure(error, has_packages=has_packages(artefacts.evaluator)) from error
     _require_agreement(artefacts, trial, scores)
     if not is_sandboxed:  # this machine also lacks the operators' fast kernels, so torch's time is the better estimate
         seconds = sum(trial_round.seconds for trial_round in trial.rounds)
     return OperatorTrial(scores, seconds / MIN_ROUNDS, is_sandboxed)
 
 
-def _explain_failure(error: Invalid | Retry) -> Invalid:
+def explain_failure(error: Invalid | Retry, *, has_packages: bool) -> Invalid:
+    """Return the error for an evaluator that has run in torch, but fails as operators run it."""
     advice = "It has no files, network or other processes"
+    if has_packages:
+        advice = "It has no network, threads or other processes, and only the files that `packages` names, read-only"
     if error.reason in (*UNFINISHED, Reason.TOO_EXPENSIVE):
         advice = "Use fewer samples or steps"
     elif error.reason is Reason.NOT_FINITE:

@@ -1,13 +1,15 @@
 """Writes the published `evaluator.py`: the owner's code, followed by a short wrapper with the operators' settings."""
 
+import ast
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from dataclasses import asdict, dataclass
+from symtable import symtable
 from typing import Final
 
 from zarathustra.formats.score_scale import ScoreScale
-from zarathustra.formats.versions import DECLARATION, GOAL_DECLARATION
+from zarathustra.formats.versions import DECLARATION, GOAL_DECLARATION, PACKAGES_DECLARATION
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.store.unixfs import compute_cid
 
@@ -17,7 +19,7 @@ WRAPPER: Final = '''
 
 
 # --- Added by zarathustra.create_continuous. Operators read these settings, and call the last function. ---
-import numpy as _np
+import numpy as _np{scipy}
 
 ZARATHUSTRA_SCORE = {scale}
 {settings}
@@ -56,28 +58,34 @@ def generate(*arguments, _generate=generate, **keywords):
 
 @dataclass(frozen=True)
 class Wrapper:
-    """The contents of the wrapper. `highest_loss` is the owner's own LOSS_RANGE, in the owner's unit."""
+    """The contents of the wrapper. `highest_loss` is the owner's own LOSS_RANGE, in the owner's unit.
+
+    `packed_data` is the data file of an evaluator with packages. `imports_scipy` makes operators load SciPy for them.
+    """
 
     scale: ScoreScale
     settings: Mapping[str, float | str]
     highest_loss: float | None = None
     adapter: str = ""
+    packed_data: bytes = b""
+    imports_scipy: bool = False
 
 
 def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     """Return the file to publish. Its first line declares the format, so the owner's lines move down by one."""
-    # The wrapper defines these names again, and the owner's code must keep its own values.
-    own = re.sub(r"(?m)^def +evaluate\b", "def own_evaluate", RESERVED.sub(r"OWN_\1", evaluator.source))
-    settings, data = dict(wrapper.settings), ""
-    if evaluator.data:
-        own = re.sub(r"""(?<!["'])\bDATA\b""", "OWN_DATA", own)
-        settings["DATA"], data = compute_cid(evaluator.data), ", data"
+    # The wrapper defines some names again, and the owner's code must keep its own values.
+    own = _rename_globals(evaluator) if wrapper.packed_data else _rename_everywhere(evaluator)
+    own = re.sub(r"(?m)^def +evaluate\b", "def own_evaluate", own)
+    settings, data = dict(wrapper.settings), ", data" if evaluator.data else ""
+    if data_file := wrapper.packed_data or evaluator.data:
+        settings["DATA"] = compute_cid(data_file)
     scale = {name: value for name, value in asdict(wrapper.scale).items() if value is not None}
     added = WRAPPER.format(
         scale=json.dumps(scale, ensure_ascii=False),
         settings="\n".join(
             f"{name} = {json.dumps(value) if isinstance(value, str) else value}" for name, value in settings.items()
         ),
+        scipy="\nimport scipy as _scipy" if wrapper.imports_scipy else "",
         adapter=wrapper.adapter,
         model="_adapt(model)" if wrapper.adapter else "model",
         clip="" if wrapper.highest_loss is None else f".clip(max={wrapper.highest_loss!r})",
@@ -88,8 +96,42 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     )
     source = own.replace(DECLARATION, "").replace(GOAL_DECLARATION, "").rstrip() + added
     declaration = DECLARATION if wrapper.scale.goal is None else GOAL_DECLARATION
+    if wrapper.packed_data:
+        declaration = PACKAGES_DECLARATION
     # Imports from `__future__` must come first, and take their line with them.
     return "".join([*FUTURE.findall(source), f"{declaration}\n", FUTURE.sub("", source)]).encode()
+
+
+def _rename_everywhere(evaluator: OwnFile) -> str:
+    source = RESERVED.sub(r"OWN_\1", evaluator.source)
+    return re.sub(r"""(?<!["'])\bDATA\b""", "OWN_DATA", source) if evaluator.data else source
+
+
+def _rename_globals(evaluator: OwnFile) -> str:
+    """Rename only the file's own global variables, because a packed module keeps its names, as in `lab.SAMPLES`."""
+    symbols = symtable(evaluator.source, evaluator.path.name, "exec").get_symbols()
+    bound = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
+    renamed = {name for name in bound if RESERVED.fullmatch(name) or name == "DATA"}
+    edits = [edit for node in ast.walk(evaluator.tree) for edit in _list_renamings(node, renamed)]
+    lines = evaluator.source.encode().splitlines(keepends=True)  # a node's column counts bytes
+    for number, column, inserted in sorted(edits, reverse=True):
+        line = lines[number - 1]
+        lines[number - 1] = line[:column] + inserted.encode() + line[column:]
+    return b"".join(lines).decode()
+
+
+def _list_renamings(node: ast.AST, renamed: Set[str]) -> list[tuple[int, int, str]]:
+    """Return the line, the column and the text of each insertion that renames a variable in this node."""
+    match node:
+        case ast.Name(id=name) | ast.arg(arg=name) if name in renamed:
+            return [(node.lineno, node.col_offset, "OWN_")]
+        case ast.alias(name=name, asname=None, end_col_offset=int(end)) if name in renamed:
+            return [(node.lineno, end, f" as OWN_{name}")]
+        case ast.alias(asname=str(name), end_col_offset=int(end)) if name in renamed:
+            return [(node.lineno, end - len(name), "OWN_")]
+        case ast.Global(names=names, end_lineno=int(line), end_col_offset=int(end)):
+            return [(line, end, f", OWN_{name}") for name in renamed.intersection(names)]
+    return []
 
 
 def _write_restorer(evaluator: OwnFile) -> str:

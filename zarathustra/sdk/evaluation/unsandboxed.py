@@ -7,16 +7,14 @@ calls. A Python evaluator can do anything that the user can, so callers must hav
 import asyncio
 import io
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from importlib.util import find_spec
 from typing import Final
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro
 from zarathustra.formats.open_architecture import parse_any_architecture
-from zarathustra.sandbox.process import Link
 from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import (
@@ -26,11 +24,8 @@ from zarathustra.scoring.jobs import (
     parse_evaluator_settings,
     parse_slices,
 )
-from zarathustra.scoring.metrics import Round
-from zarathustra.scoring.owner_code import program
-from zarathustra.scoring.owner_code.messages import RoundJob
-from zarathustra.scoring.owner_code.conversation import CallModel, Conversation
 from zarathustra.scoring.owner_code.runner import OwnerCode
+from zarathustra.scoring.owner_code.trusted import TrustedCode
 from zarathustra.scoring.rounds import load_model, score_model
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
@@ -40,8 +35,8 @@ NOT_SANDBOXED: Final = (
     "or network, so the result there may differ."
 )
 NEEDS_TRUST: Final = (
-    "this machine cannot sandbox the owner's code. If you have read evaluator.py and trust it, pass --trust-owner "
-    "(trust_owner=True in Python)"
+    "this machine cannot sandbox the owner's code. If you have read evaluator.py and any packed-code/, and trust it, "
+    "pass --trust-owner (trust_owner=True in Python)"
 )
 
 
@@ -61,8 +56,11 @@ async def open_unsandboxed() -> AsyncIterator[Score]:
     yield score_unsandboxed
 
 
-async def score_unsandboxed(job: ScoringJob) -> ModelRun:
-    """Score a model as `Scorer.score` does. Raises Retry(SANDBOX_UNAVAILABLE) for the old engines, which need it."""
+async def score_unsandboxed(job: ScoringJob, code: OwnerCode | None = None) -> ModelRun:
+    """Score a model as `Scorer.score` does, with the runner `code` or a new one.
+
+    Raises Retry(SANDBOX_UNAVAILABLE) for the old engines, which need the sandbox.
+    """
     if not parse_any_architecture(job.architecture).is_bit_exact:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, "this project's engine runs only in the sandbox, which requires Linux")
     await asyncio.to_thread(run_self_tests)
@@ -79,19 +77,6 @@ async def score_unsandboxed(job: ScoringJob) -> ModelRun:
     async def reset_budget() -> None:
         dispatcher.answer(io.BytesIO(b"".join(encode_worker_request(range(1)))).read)
 
-    return await _TrustedCode().score(job, declared, call_model, is_bit_exact=True, reset_budget=reset_budget)
-
-
-class _TrustedCode(OwnerCode):
-    """Runs each round of a Python evaluator in a thread, instead of a sandboxed process."""
-
-    async def run_round(
-        self, job: RoundJob, call_model: CallModel, *, worker: Link | None = None, model_seconds: float = 0.0
-    ) -> tuple[Round, Micro]:
-        conversation = Conversation(job, call_model)
-
-        def respond() -> bytes:
-            with program.restoring_process(), asyncio.Runner() as runner:
-                return program.respond(job, lambda call: runner.run(conversation.forward_model_call(call)))
-
-        return conversation.read_result(await asyncio.to_thread(respond))
+    async with AsyncExitStack() as stack:
+        code = code or await stack.enter_async_context(TrustedCode(has_solvers=declared.has_solvers))
+        return await code.score(job, declared, call_model, is_bit_exact=True, reset_budget=reset_budget)

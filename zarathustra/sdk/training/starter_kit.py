@@ -29,6 +29,7 @@ from zarathustra.formats.measures import Ceilings, Measure
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import MODEL_SOURCE, Metadata
 from zarathustra.formats.metrics import METRICS
+from zarathustra.formats.packages.contents import Packages
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.source_checks import check_encoding
 from zarathustra.formats.spec import ProjectSpec
@@ -52,6 +53,7 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
+from zarathustra.sdk.projects.packed_code import check_pulled_code, find_packages, unpack, write_brief_section
 from zarathustra.sdk.projects.pulled_folder import is_pulled, record_pull, update_folder
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import is_in_competition
@@ -142,21 +144,33 @@ async def _pull_files(
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
     if spec.prediction_files:
         contents.pop(DATA, None)  # its targets are dummies
-    for name in (MODEL_SOURCE, PYTHON_EVALUATOR):
-        for warning in check_encoding(name, contents.get(name, b"").decode(errors="replace")):
-            notify(build_warning(warning))
+    packages = find_packages(artefacts.evaluator, artefacts.data)
+    _warn_of_hidden_code(contents, packages, notify)
     contents |= kit
+    additions = [describe_saving(spec, artefacts.base)]
+    if champion is not None:
+        additions.append(CHOSEN_CHAMPION.format(index=index))
+    if review.has_collapsed:
+        additions.append(COLLAPSED_CHAMPION.format(index=review.fallback))
+    if packages:
+        additions.append(write_brief_section(packages))
     if BRIEF in contents:
-        contents[BRIEF] += describe_saving(spec, artefacts.base).encode()
-    if BRIEF in contents and champion is not None:
-        contents[BRIEF] += CHOSEN_CHAMPION.format(index=index).encode()
-    if BRIEF in contents and review.has_collapsed:
-        contents[BRIEF] += COLLAPSED_CHAMPION.format(index=review.fallback).encode()
+        contents[BRIEF] += "".join(additions).encode()
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
+    if packages:
+        written += unpack(packages, folder)
     if not spec.is_competition:
         record_pull(folder, record, contents)
         written += await write_notes_file(reader, project_id, folder)
     return spec, written
+
+
+def _warn_of_hidden_code(contents: Mapping[str, bytes], packages: Packages | None, notify: Notify) -> None:
+    warnings = check_pulled_code(packages) if packages else []
+    for name in (MODEL_SOURCE, PYTHON_EVALUATOR):
+        warnings += check_encoding(name, contents.get(name, b"").decode(errors="replace"))
+    for warning in warnings:
+        notify(build_warning(warning))
 
 
 def describe_saving(spec: ProjectSpec, base: bytes) -> str:

@@ -1,0 +1,68 @@
+"""The sandboxed process of an `evaluator/10`, which either compiles the packages or runs one round with them.
+
+The process that compiles runs none of the owner's code, so no round can change what a later one gets.
+"""
+
+import marshal
+import os
+import sys
+import time
+from contextlib import suppress
+from importlib import import_module
+from typing import Final
+
+from zarathustra.core.types import Micro
+from zarathustra.formats.packages.contents import open_packages
+from zarathustra.formats.python_imports import PACKAGE_IMPORTS, is_scipy
+from zarathustra.scoring.metrics import Round
+from zarathustra.scoring.owner_code import program
+from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, RoundJob, encode_result
+from zarathustra.scoring.owner_code.model_calls import Exchange
+from zarathustra.scoring.owner_code.packed.files import ROOT
+from zarathustra.scoring.owner_code.packed.importer import PackedImporter, compile_file
+
+_ENCODINGS: Final = ("cp437", "cp1252", "utf_8_sig", "utf_16", "utf_16_be", "utf_16_le")
+# The allowed modules import these inside their functions, on one version of Python or another.
+_LAZY_IMPORTS: Final = (
+    *(f"encodings.{name}" for name in _ENCODINGS), "_colorize", "_compat_pickle", "_elementtree", "_strptime",
+    "email.parser", "importlib.metadata._adapters", "importlib.resources._adapters", "linecache",
+    "numpy.core.multiarray", "numpy.core.numeric", "pyexpat", "shutil", "tempfile", "xml.etree.ElementPath",
+)  # fmt: skip
+
+
+def warm_up() -> None:
+    """Import all that packed code may use except SciPy, and give it the same environment on every machine."""
+    for name in sorted(PACKAGE_IMPORTS):
+        if not is_scipy(name):
+            import_module(name)
+    for name in _LAZY_IMPORTS:
+        with suppress(ModuleNotFoundError):
+            import_module(name)
+    os.environ.clear()
+    os.environ.update(HOME=ROOT, TZ="UTC0")
+    if sys.platform != "win32":
+        time.tzset()
+    sys.argv[:] = [program.FILE_NAME]
+
+
+def run_job(job: RoundJob, exchange: Exchange) -> bytes:
+    """Run a round. A job without compiled code asks for that code instead, which travels as its only model call."""
+    if not job.compiled:
+        exchange(COMPILED_PREFIX + _compile_packages(job.data))
+        return encode_result(Round(Micro(0), None), Micro(0))
+    importer = PackedImporter(open_packages(job.data), marshal.loads(job.compiled))  # noqa: S302  (in the sandbox)
+    return run_round(job, exchange, importer)
+
+
+def run_round(job: RoundJob, exchange: Exchange, importer: PackedImporter) -> bytes:
+    importer.mount()
+    names = {"__builtins__": importer.builtins, "__file__": f"{ROOT}/{program.FILE_NAME}"}
+    return program.run_job(job, exchange, names)
+
+
+def _compile_packages(data: bytes) -> bytes:
+    packages, compiled = open_packages(data), {}
+    for path in set(packages.manifest.precompile) & packages.files.keys():
+        with suppress(SyntaxError, ValueError, RecursionError):  # a round that imports the file gets this error itself
+            compiled[path] = compile_file(packages, path)
+    return marshal.dumps(compiled)

@@ -1,0 +1,128 @@
+"""What a project's archive will hold: the modules that the owner names, and then those that its evaluator lacks."""
+
+import ast
+import sys
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from importlib.util import find_spec
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.files.arrays import encode_data_set
+from zarathustra.formats.evaluators.data_set import read_arrays
+from zarathustra.formats.packages.contents import TENSOR, Library, Manifest, write_packages
+from zarathustra.formats.packages.names import is_reserved, validate_paths
+from zarathustra.formats.python_evaluator import SYNTAX
+from zarathustra.formats.python_imports import is_scipy
+from zarathustra.sdk.continuous.packing.installed import Installation, InstalledModule, iter_files
+
+NOT_PROVIDED: Final = "which operators do not provide. Their sandbox has no network, threads or other processes"
+ONLY_PYTHON: Final = "Operators run only pure Python, NumPy and SciPy"
+
+
+class Selection:
+    """The files, libraries and stubs of a new `evaluator/10`. Its methods raise Invalid if a module cannot travel.
+
+    `named` are the owner's top-level modules, and any data files beside the evaluator or in the working directory.
+    """
+
+    def __init__(self, named: Sequence[str], evaluator: Path) -> None:
+        self._installation = Installation()
+        self._files: dict[str, bytes] = {}
+        self._libraries: dict[str, Library] = {}
+        self._stubs: dict[str, str] = {}  # why each module cannot be packed
+        self.needs_scipy = False
+        for name in [named] if isinstance(named, str | Path) else named:
+            self._add_named(str(name).removesuffix("/"), evaluator.parent)
+
+    def add_missing(self, module: str) -> bool:
+        """Provide a module without which the evaluator fails. Returns False if there is nothing left to try."""
+        top_module = module.partition(".")[0]
+        if is_scipy(module) and not self.needs_scipy and find_spec("scipy"):
+            self.needs_scipy = True
+            return True
+        if is_reserved(top_module) or top_module in sys.stdlib_module_names:
+            return self._add_stub(module, NOT_PROVIDED)
+        if (found := self._installation.find(top_module)) is None or found.paths.keys() & self._files.keys():
+            return False
+        if found.is_compiled:
+            return self._add_stub(top_module, f"which has compiled code. {ONLY_PYTHON}")
+        if not found.is_library:
+            why = f"the test imports {top_module}, which is not from a package index. To publish all of its files"
+            raise Invalid(Reason.BAD_EVALUATOR, f"{why}, add {top_module!r} to `packages` (--packages)")
+        self._add(found)
+        return bool(found.paths)
+
+    def explain_stub(self, module: str) -> str:
+        """Return why an evaluator that uses this stub cannot be published."""
+        name = next(name for name in self._stubs if f"{module}.".startswith(f"{name}."))
+        return f"the test needs {name}, {self._stubs[name]}"
+
+    def validate_syntax(self, paths: Iterable[str]) -> None:
+        """Raise Invalid if one of these files needs a later Python than the oldest that operators use."""
+        for path in paths:
+            try:
+                ast.parse(self._files[path], feature_version=SYNTAX)
+            except SyntaxError as error:
+                why = f"{path}, line {error.lineno}, is not Python 3.11, which some operators use: {error.msg}"
+                raise Invalid(Reason.BAD_EVALUATOR, why) from error
+
+    def attach(self, data: bytes, precompile: Sequence[str] = ()) -> bytes:
+        """Return a data file with the arrays of `data`, which may be empty, and the packages."""
+        arrays = read_arrays(data) if data else {}
+        if TENSOR in arrays:
+            raise Invalid(Reason.BAD_ARGUMENT, f"the packages need the name {TENSOR!r}: choose another one in `data`")
+        libraries = [self._libraries[name] for name in sorted(self._libraries, key=str.lower)]
+        archive = write_packages(self._files, Manifest(libraries, sorted(self._stubs), precompile))
+        attached = encode_data_set({**arrays, TENSOR: np.frombuffer(archive, np.uint8)})
+        if len(attached) > MAX_DATA_BYTES:
+            raise Invalid(Reason.OVERSIZE, f"`data` and the packages together exceed {MAX_DATA_BYTES // 2**20} MiB")
+        return attached
+
+    def _add_named(self, name: str, folder: Path) -> None:
+        module = name.removesuffix(".py")
+        if module.isidentifier() and is_reserved(module):
+            why = f"`packages` names {module}, which Python, NumPy, SciPy or Zarathustra reserve: omit or rename it"
+            raise Invalid(Reason.BAD_ARGUMENT, why)
+        found = self._installation.find(module) if module.isidentifier() else _find_data(name, folder)
+        if found is None or not found.paths:
+            why = f"`packages` names {name}, which is not a top-level module here, nor a file beside the evaluator"
+            raise Invalid(Reason.BAD_ARGUMENT, why)
+        if found.is_compiled:
+            raise Invalid(Reason.BAD_EVALUATOR, f"`packages` names {name}, which has compiled code. {ONLY_PYTHON}")
+        self._add(found)
+
+    def _add(self, module: InstalledModule) -> None:
+        try:
+            self._files |= module.read_files()
+            validate_paths(self._files)
+        except Invalid as error:
+            raise Invalid(error.reason, f"{module.name} cannot be packed: {error.message}") from error
+        except OSError as error:
+            raise Invalid(Reason.BAD_ARGUMENT, f"{module.name} cannot be packed: {error}") from error
+        for library in module.list_libraries():  # one distribution can have several top-level modules
+            earlier = self._libraries.get(library.name, library)
+            self._libraries[library.name] = replace(library, paths=sorted({*earlier.paths, *library.paths}))
+
+    def _add_stub(self, module: str, reason: str) -> bool:
+        is_new = module not in self._stubs
+        self._stubs[module] = reason
+        return is_new
+
+
+def _find_data(name: str, folder: Path) -> InstalledModule | None:
+    """Find a file or folder by its relative path, under which the evaluator will find it on operators too."""
+    relative = PurePosixPath(Path(name).as_posix())
+    if relative.is_absolute() or ".." in relative.parts or not relative.parts:
+        why = f"`packages` takes names as in an import statement, such as 'lab', not {name}"
+        raise Invalid(Reason.BAD_ARGUMENT, why)
+    for root in (folder, Path()):
+        if (path := root / relative).exists():
+            files = iter_files(path) if path.is_dir() else [path]
+            return InstalledModule(name, {file.relative_to(root).as_posix(): file for file in files})
+    return None

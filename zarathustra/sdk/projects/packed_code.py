@@ -1,0 +1,147 @@
+"""Shows the code that an `evaluator/10` packs: to its owner before publishing, and to contributors after a pull."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from importlib.metadata import distributions
+from pathlib import Path
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.files.user_files import write_file
+from zarathustra.formats.packages.contents import Library, Packages, read_packages
+from zarathustra.formats.source_checks import check_encoding, check_secrets
+from zarathustra.formats.versions import has_packages
+
+# No import statement can name this folder, so a training script never runs the owner's code by accident.
+PACKED_CODE: Final = "packed-code"
+OWNERS_FOLDER: Final = f"{PACKED_CODE}/owner"
+LIBRARIES_FOLDER: Final = f"{PACKED_CODE}/libraries"
+COPYLEFT: Final = ("GPL", "GENERAL PUBLIC")
+BRIEF_SECTION: Final = f"""
+## Packed code
+
+**The code in `{PACKED_CODE}/` comes from the owner. If you import it, for example to train in its environment, it runs
+with all your rights, so read it first.** Dry runs and `train.py` run it only in the sandbox, and this folder is not on
+their import path.
+
+{{own}}
+
+{{libraries}}
+"""
+OWN_FILES: Final = (
+    f"The owner's own files are in `{OWNERS_FOLDER}`. Once you trust them, add that folder to the end of `sys.path`."
+)
+LIBRARIES: Final = f"""\
+`{LIBRARIES_FOLDER}` has the libraries below. Their names are the owner's claim, and a package of such a name in a
+registry may be the owner's too. Install only those that you know.
+
+| library | licence | compared with your installation |
+| --- | --- | --- |
+"""
+
+
+def find_packages(evaluator: bytes, data: bytes) -> Packages | None:
+    """Return an evaluator's packages, or None if it has none or operators would refuse them."""
+    with suppress(Invalid):
+        return read_packages(data) if has_packages(evaluator) else None
+    return None
+
+
+def describe_packages(packages: Packages) -> dict[str, str]:
+    """Return what publishing makes public, by topic: each library with its licence, and each of the owner's files."""
+    libraries = [f"{one.name} {one.version} ({one.licence})" for one in packages.manifest.libraries]
+    topics = {"packed libraries": libraries, "your packed files": packages.own_files}
+    notes = {topic: ", ".join(items) for topic, items in topics.items() if items}
+    if stubs := packages.manifest.stubs:
+        notes["not packed"] = f"{', '.join(stubs)}; a round may import these, but fails if it uses them"
+    return notes
+
+
+def check_packages(packages: Packages) -> list[str]:
+    """Return warnings about secrets in the owner's files, and about licences that bind whoever passes a library on."""
+    warnings = [
+        warning for path in packages.own_files for warning in check_secrets(path, _read_text(packages, path).encode())
+    ]
+    for library in packages.manifest.libraries:
+        if any(word in library.licence.upper() for word in COPYLEFT):
+            warnings.append(
+                f"Publishing distributes {library.name} under a copyleft licence ({library.licence}), whose terms may "
+                "also apply to your evaluator."
+            )
+    return warnings
+
+
+def unpack(packages: Packages, folder: Path) -> list[Path]:
+    """Write the packed files that a pulled folder lacks, and return their folder if there were any."""
+    own_files, written = set(packages.own_files), []
+    for name, member in packages.files.items():
+        path = folder / (OWNERS_FOLDER if name in own_files else LIBRARIES_FOLDER) / name
+        if not path.exists():
+            written.append(write_file(path, member.read()))
+    return [folder / PACKED_CODE] if written else []
+
+
+def check_pulled_code(packages: Packages) -> list[str]:
+    """Return warnings about code that is not what it seems: changed libraries, and encodings that hide statements."""
+    warnings = [
+        f"The packed {library.name} {library.version} differs from your installed one in {', '.join(changed)}."
+        for library in packages.manifest.libraries
+        if (changed := list_changed_files(packages, library))
+    ]
+    for path in packages.files:
+        if path.endswith(".py"):
+            warnings += check_encoding(f"The packed {path}", packages.files[path].read().decode(errors="replace"))
+    return warnings
+
+
+def write_brief_section(packages: Packages) -> str:
+    rows = [
+        f"| `{library.name} {library.version}` | `{library.licence}` | {_compare(packages, library)} |"
+        for library in packages.manifest.libraries
+    ]
+    return BRIEF_SECTION.format(
+        own=OWN_FILES if packages.own_files else "The owner has packed no other files than the libraries'.",
+        libraries=LIBRARIES + "\n".join(rows) if rows else "There are no libraries.",
+    )
+
+
+def list_changed_files(packages: Packages, library: Library) -> Sequence[str] | None:
+    """Return a library's packed files that differ from the installed ones, or None if that version is not installed."""
+    installed = next((one for one in distributions(name=library.name) if one.version == library.version), None)
+    if installed is None:
+        return None
+    # A namespace package is shared, so one of its files may belong to another of the packed libraries.
+    sharing = [one.name for one in packages.manifest.libraries if set(one.paths) & set(library.paths)]
+    known = {file.as_posix(): file for name in sharing for one in distributions(name=name) for file in one.files or ()}
+    return [
+        path
+        for path, member in packages.files.items()
+        if library.holds(path)
+        and not _is_metadata(path)
+        and (path not in known or _read_installed(Path(str(known[path].locate()))) != member.read())
+    ]
+
+
+def _compare(packages: Packages, library: Library) -> str:
+    changed = list_changed_files(packages, library)
+    if changed is None:
+        return "not compared, because you lack this version"
+    return f"**differs** in {len(changed)} of its files, which `pull` names" if changed else "the same"
+
+
+def _is_metadata(path: str) -> bool:
+    return path.partition("/")[0].endswith(".dist-info") and not path.endswith(".py")
+
+
+def _read_installed(path: Path) -> bytes | None:
+    with suppress(OSError):
+        return path.read_bytes()
+    return None
+
+
+def _read_text(packages: Packages, path: str) -> str:
+    """Return a file's text, or "" if it is binary."""
+    content = packages.files[path].read()
+    if content.startswith((b"\xff\xfe", b"\xfe\xff")):
+        return content.decode("utf-16", errors="replace")
+    return "" if b"\0" in content else content.decode(errors="replace")

@@ -1,6 +1,6 @@
 """Orders a module's test rows, and divides them into the leaderboard's rows and the hidden test set."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
@@ -16,6 +16,7 @@ from zarathustra.drafting.parts import find_scoring_problem
 from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251  (no graph yet)
 from zarathustra.formats.evaluators.goals import Goal
+from zarathustra.formats.evaluators.holdout import split_blocks
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
 from zarathustra.scoring.rows import RowScorer
@@ -24,18 +25,26 @@ from zarathustra.sdk.module_competitions.pipeline import Pipeline
 from zarathustra.sdk.module_competitions.row_files import RowFiles
 from zarathustra.sdk.module_competitions.rows import Rows
 from zarathustra.sdk.module_competitions.sizes import count_leaderboard_capacity
-from zarathustra.sdk.module_competitions.splitting import count_leaderboard_rows
+from zarathustra.sdk.module_competitions.splitting import count_leaderboard_rows, is_exactly_sorted
 from zarathustra.sdk.module_competitions.targets import check_revealing_inputs, list_numeric_targets
 
 # Shares of the hidden rows. Chance reaches about 2 %, and dropping a leaderboard costs little.
 MAX_LEADERBOARD_LEAK, MAX_TRAINING_LEAK = 0.05, 0.1
+AS_GIVEN: Final = (
+    "keep their order, which matters: a leaderboard takes the first ones. Pass windows with the oldest first, name the "
+    "`group` of rows that belong together, or shuffle independent rows with `ordered=False`"
+)
 INDEPENDENT: Final = (
-    "taken as independent, and shuffled. If they overlap or follow each other in time, pass `ordered=True`. If some "
+    "taken as independent, and shuffled{}. If they overlap or follow each other in time, pass `ordered=True`. If some "
     "belong together, name their `group`"
 )
 IN_ORDER: Final = (
     "not taken as independent: they {}, and stay in time order. For independent rows or groups, pass `ordered=False` "
     "or a `group`"
+)
+IF_IN_TIME: Final = (
+    "If they follow each other in time, pass `ordered=True`. Otherwise a leaderboard can give their targets away, and "
+    "luck can pass for a proven gain."
 )
 FEW_PERIODS: Final = "In time order, {} once a short period is left out: add rows, so that the labels vary in several"
 SHUFFLED: Final = (
@@ -49,7 +58,7 @@ class Division:
     """The rows of the three files. `leaderboard` is None if there is none.
 
     `has_rare_tags` means that only `evaluator/9` defines the metric on them. The first `spare_rows` hidden rows were
-    meant for a leaderboard that was dropped.
+    meant for a leaderboard that was dropped, and `objection` says why it was.
     """
 
     public: Arrays
@@ -59,6 +68,7 @@ class Division:
     warnings: Sequence[str] = ()
     has_rare_tags: bool = False
     spare_rows: int = 0
+    objection: str = ""
 
 
 @dataclass(frozen=True)
@@ -76,6 +86,17 @@ class _Scoring:
     def find_problem(self, rows: Arrays, *, needs_blocks: bool = True) -> str:
         labels = self.pipeline.to_stored(rows)
         return find_scoring_problem(self.evaluator, labels, outputs=self.outputs, needs_blocks=needs_blocks)
+
+    def list_labels(self, hidden: Arrays) -> set[int]:
+        """Return the classes that these rows have, or the tags that are both set and unset in at least two blocks."""
+        if not self.goal.definition.is_classification:
+            return set()
+        labels = hidden[self.pipeline.targets[0]]
+        if self.goal.target_count == 1:
+            return {int(label) for label in np.unique(labels) if label != self.goal.ignored}
+        blocks = [labels[block].reshape(-1, self.goal.target_count) for block in split_blocks(len(labels))]
+        unset_in, set_in = (np.sum([(block == value).any(axis=0) for block in blocks], axis=0) for value in (0, 1))
+        return set(np.flatnonzero((unset_in >= 2) & (set_in >= 2)).tolist())
 
     def measure_leak(self, hidden: Arrays, public: Iterable[Arrays], overlap: Overlap) -> float:
         targets = list_numeric_targets(self.pipeline, self.goal, hidden)
@@ -114,29 +135,58 @@ def divide_rows(
     as_given = rows.test if is_complete else select_rows(rows.test, np.sort(positions))
     shuffled = select_rows(rows.test, positions)
     overlap = find_overlap(as_given, pipeline.inputs, pipeline.targets)
+    divide = partial(_divide, scoring, rows, overlap, options)
     if options.group:
         note = f"taken as independent between groups by {options.group}. Only rows without a `group` can be `ordered`"
-        arranged = _Arrangement(shuffled, is_in_order=False, note=note)
+        division = divide(_Arrangement(shuffled, is_in_order=False, note=note))
+    elif ordered is None and overlap.order is Order.INDEPENDENT:
+        division = _divide_by_default(scoring, divide, as_given, shuffled)
     else:
-        arranged = _arrange(scoring, shuffled, as_given, overlap.order, ordered=ordered)
-    division = _set_aside_leaderboard(scoring, rows, arranged, overlap, options)
+        division = divide(_arrange(scoring, shuffled, as_given, overlap.order, ordered=ordered))
     leaks = _check_public_rows(scoring, rows, division.hidden, overlap)
     # A smooth series follows from its own last values, which is no leak.
     inputs = [name for name in pipeline.inputs if overlap.series is None or name != overlap.series.column]
     leaks += check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
     division = replace(division, public=_mix_training_rows(usual, rows, count_rows(division.hidden)))
-    return replace(
-        division,
-        has_rare_tags=usual.goal.target_count > 1 and not _is_scorable(usual, division),
-        notes={"test rows": arranged.note, **division.notes},
-        warnings=[*leaks, *arranged.warnings, *division.warnings],
-    )
+    has_rare_tags = usual.goal.target_count > 1 and not _is_scorable(usual, division)
+    return replace(division, has_rare_tags=has_rare_tags, warnings=[*leaks, *division.warnings])
+
+
+def _divide_by_default(
+    scoring: _Scoring, divide: Callable[[_Arrangement], Division], as_given: Arrays, shuffled: Arrays
+) -> Division:
+    """Keep the owner's order, although no overlap was found: scaled windows share no value, but leak just the same."""
+    name, goal = scoring.pipeline.targets[0], scoring.goal
+    is_numeric = name in list_numeric_targets(scoring.pipeline, goal, as_given)
+    if not goal.positions and is_exactly_sorted(as_given[name], is_numeric=is_numeric):
+        trend = f"The test rows are shuffled, because they are sorted by {name}, which may be a trend. {IF_IN_TIME}"
+        note = INDEPENDENT.format(f", because they are sorted by {name}")
+        return divide(_Arrangement(shuffled, False, note, [trend] if is_numeric else []))
+    in_order = divide(_Arrangement(as_given, True, AS_GIVEN))
+    at_random = divide(_Arrangement(shuffled, False, INDEPENDENT.format("")))
+    if not (cost := _find_cost_of_order(scoring, in_order, at_random)):
+        return in_order
+    warning = f"The test rows are shuffled, because in their order {cost}. {IF_IN_TIME}"
+    return replace(at_random, warnings=[warning, *at_random.warnings])
+
+
+def _find_cost_of_order(scoring: _Scoring, in_order: Division, at_random: Division) -> str:
+    """Return what the competition would lose by keeping the owner's order instead of shuffling, or an empty text."""
+    if problem := scoring.find_problem(in_order.hidden):
+        return problem
+    if lost := scoring.list_labels(at_random.hidden) - scoring.list_labels(in_order.hidden):
+        if scoring.goal.target_count > 1:
+            return f"the hidden rows would not define the metric for the tag {min(lost)}"
+        return f"the hidden rows would lack the class {min(lost)}"
+    if in_order.leaderboard is None and at_random.leaderboard is not None:
+        return f"there would be no leaderboard: {in_order.objection}"
+    return ""
 
 
 def _arrange(
     scoring: _Scoring, shuffled: Arrays, as_given: Arrays, found: Order, *, ordered: bool | None
 ) -> _Arrangement:
-    """Keep overlapping rows in order, so that the jackknife's blocks are about independent. Others may be sorted."""
+    """Follow `ordered`, or else keep overlapping rows in time order, so that the proof's blocks are independent."""
     if ordered:
         if problem := scoring.find_problem(as_given):
             raise Invalid(Reason.BAD_DATA, f"the test rows cannot be scored. {FEW_PERIODS.format(problem)}")
@@ -144,15 +194,21 @@ def _arrange(
         objection = f"`ordered=True` means oldest first, but the rows seem to be {found.value}" if contradicts else ""
         warnings = [SHUFFLED] if found is Order.SHUFFLED else []
         return _Arrangement(as_given, True, IN_ORDER.format("are declared as ordered"), warnings, objection)
-    if found is Order.INDEPENDENT:
-        return _Arrangement(shuffled, False, INDEPENDENT)
+    independent = _Arrangement(shuffled, False, INDEPENDENT.format(""))
     if found is Order.SHUFFLED or ordered is False:
-        return _Arrangement(shuffled, False, INDEPENDENT, [SHUFFLED])
+        return independent if found is Order.INDEPENDENT else replace(independent, warnings=[SHUFFLED])
     oldest_first = as_given if found is Order.OLDEST_FIRST else select_rows(as_given, slice(None, None, -1))
     if problem := scoring.find_problem(oldest_first):
         warning = "The test rows overlap, but had to be shuffled, so luck can pass for a proven gain."
-        return _Arrangement(shuffled, False, INDEPENDENT, [f"{warning} {FEW_PERIODS.format(problem)}."])
+        return replace(independent, warnings=[f"{warning} {FEW_PERIODS.format(problem)}."])
     return _Arrangement(oldest_first, True, IN_ORDER.format(f"overlap, with the {found.value}"))
+
+
+def _divide(scoring: _Scoring, rows: Rows, overlap: Overlap, options: Options, arranged: _Arrangement) -> Division:
+    """Return the division of rows in this order, with the summary's line and the warnings about that order."""
+    division = _set_aside_leaderboard(scoring, rows, arranged, overlap, options)
+    notes, warnings = {"test rows": arranged.note, **division.notes}, [*arranged.warnings, *division.warnings]
+    return replace(division, notes=notes, warnings=warnings)
 
 
 def _set_aside_leaderboard(
@@ -182,7 +238,9 @@ def _set_aside_leaderboard(
 
 def _drop_leaderboard(rows: Rows, test: Arrays, objection: str, spare_rows: int) -> Division:
     note, warning = "none before the deadline; see the warning", f"There is no leaderboard, because {objection}."
-    return Division(rows.public, test, None, {"leaderboard": note}, [warning], spare_rows=spare_rows)
+    return Division(
+        rows.public, test, None, {"leaderboard": note}, [warning], spare_rows=spare_rows, objection=objection
+    )
 
 
 def _find_objection(scoring: _Scoring, shown: Arrays, hidden: Arrays, overlap: Overlap) -> str:

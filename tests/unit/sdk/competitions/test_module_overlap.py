@@ -119,12 +119,20 @@ def test_hidden_targets_among_the_training_rows_get_a_warning(tmp_path):
     assert warning.startswith("The training rows overlap the hidden ones, and give away about 100%")
 
 
-def test_normalized_windows_keep_their_order_only_if_that_is_declared(tmp_path):
-    test = {name: values - TEST["x"].mean(axis=1, keepdims=True) for name, values in TEST.items()}
-    guessed, declared = (create_forecaster(tmp_path / str(how), test=test, ordered=how) for how in (None, True))
-    assert all(part in guessed.notes["test rows"] for part in ("taken as independent,", "`ordered=True`", "`group`"))
-    np.testing.assert_equal(load(declared.test_set)["y"], test["y"][250:])
-    assert [draft.artefacts.spec.metadata.dataset.ordered for draft in (guessed, declared)] == [None, True]
+@pytest.mark.parametrize("axis", [0, 1], ids=["each column", "each window"])
+def test_scaled_windows_keep_their_order_although_no_overlap_is_found(tmp_path, axis):
+    windows = np.hstack([TEST["x"], TEST["y"]])
+    scaled = (windows - windows.mean(axis, keepdims=True)) / windows.std(axis, keepdims=True)
+    test = {"x": scaled[:, :HISTORY], "y": scaled[:, HISTORY:]}
+    assert find(test).order is Order.INDEPENDENT
+    drafts = [create_forecaster(tmp_path / str(how), test=test, ordered=how) for how in (None, True)]
+    for draft in drafts:
+        shown = unseal_leaderboard(draft.artefacts.leaderboard, draft.leaderboard_labels)
+        np.testing.assert_equal(shown["x"], test["x"][:250])
+        np.testing.assert_equal(load(draft.test_set)["y"], test["y"][250:])
+    assert not np.array_equal(load(drafts[0].artefacts.leaderboard)["x"], test["x"][:250])
+    assert all(part in drafts[0].notes["test rows"] for part in ("order, which matters", "`ordered=False`", "`group`"))
+    assert [draft.artefacts.spec.metadata.dataset.ordered for draft in drafts] == [None, True]
 
 
 def create_detector(folder, *events, **changes):

@@ -45,28 +45,30 @@ def convert_network(
     """Convert an OnnxFile or a torch module. `rows` and `targets` are real ones, if any. Warnings go to `notes`."""
     is_single = len(architecture.inputs) == 1
     if is_tabnet_estimator(model):
-        return _convert_for_table(model, architecture, preprocessing, is_classifier=is_classifier)
+        return _convert_for_table(model, architecture, preprocessing, notes, is_classifier=is_classifier)
     if isinstance(preprocessing, ImagePreprocessing) and preprocessing.is_raw and is_single:
         if architecture.inputs[0].shape == preprocessing.shape:
             return _convert_for_photos(model, architecture, rows, targets, notes)
     elif isinstance(preprocessing, SentencePreprocessing) and is_single and is_module(model):
-        return _convert_for_sentences(model, architecture, preprocessing)
+        return _convert_for_sentences(model, architecture, preprocessing, notes)
     elif is_single and is_module(model):
-        return _convert_for_table(model, architecture, preprocessing, is_classifier=is_classifier)
-    return _convert(model, architecture, preprocessing)
+        return _convert_for_table(model, architecture, preprocessing, notes, is_classifier=is_classifier)
+    return _convert(model, architecture, notes, preprocessing)
 
 
-def _convert(model: Any, architecture: OpenArchitecture, preprocessing: Preprocessing | None = None) -> "Conversion":
+def _convert(
+    model: Any, architecture: OpenArchitecture, notes: list[str], preprocessing: Preprocessing | None = None
+) -> "Conversion":
     if isinstance(model, OnnxFile):
         from zarathustra.converters.onnx import convert_onnx
 
         return convert_onnx(model.source, architecture, preprocessing)
-    found: Conversion = import_torch_converter().convert_module(model, architecture)
+    found: Conversion = import_torch_converter().convert_module(model, architecture, notes)
     return found
 
 
 def _convert_for_table(
-    model: Any, architecture: OpenArchitecture, table: Preprocessing | None, *, is_classifier: bool
+    model: Any, architecture: OpenArchitecture, table: Preprocessing | None, notes: list[str], *, is_classifier: bool
 ) -> "Conversion":
     import_torch_converter()
     from zarathustra.converters.onnx.table_packages import adapt_module
@@ -76,15 +78,16 @@ def _convert_for_table(
         require(hasattr(model, "network"), f"the {type(model).__name__} is not fitted")
         model, classes = model.network, tuple((getattr(model, "preds_mapper", None) or {}).values())
     columns = table.columns if isinstance(table, RawPreprocessing) else ()
-    return replace(_convert(adapt_module(model, columns, is_classifier=is_classifier), architecture), classes=classes)
+    adapted = adapt_module(model, columns, is_classifier=is_classifier)
+    return replace(_convert(adapted, architecture, notes), classes=classes)
 
 
 def _convert_for_sentences(
-    module: Any, architecture: OpenArchitecture, sentences: SentencePreprocessing
+    module: Any, architecture: OpenArchitecture, sentences: SentencePreprocessing, notes: list[str]
 ) -> "Conversion":
     if is_encoder := is_transformers_model(module):
         validate_encoder(module, sentences)
-    found = _convert(import_torch_converter().add_attention_mask(module, sentences.padding), architecture)
+    found = _convert(import_torch_converter().add_attention_mask(module, sentences.padding), architecture, notes)
     return replace(found, classes=find_labels(module, sentences)) if is_encoder else found
 
 
@@ -95,7 +98,7 @@ def _convert_for_photos(
     channels = item.shape[0]
     if channels == 1 and is_module(model) and import_torch_converter().count_channels(model) == 3:
         channels = 3  # a pretrained model gets a grey image in each colour
-    found = _convert(model, replace(architecture, inputs=(replace(item, shape=(channels, *item.shape[1:])),)))
+    found = _convert(model, replace(architecture, inputs=(replace(item, shape=(channels, *item.shape[1:])),)), notes)
     from zarathustra.converters.onnx import pixels
 
     scaling = pixels.find_usual_scaling(model)

@@ -25,6 +25,11 @@ def rebind_functions(module: nn.Module, copies: Mapping[int, Any]) -> None:
                 attributes[name] = rebound
 
 
+def remove_mixed_precision(module: nn.Module) -> None:
+    """Remove accelerate's 16-bit wrappers from a module itself, as `rebind_functions` does from a copy."""
+    rebind_functions(module, {id(layer): layer for layer in module.modules()})
+
+
 def view_as(module: nn.Module, kind: type[nn.Module]) -> nn.Module:
     """Return an instance of another class that shares all attributes with a module."""
     view = object.__new__(kind)

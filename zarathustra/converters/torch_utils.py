@@ -37,12 +37,19 @@ def _share_frozen_weights(module: nn.Module) -> dict[int, nn.Parameter]:
     """Return copy-on-write clones of the large frozen parameters, by their ids. A conversion makes dozens of copies."""
     clones = {}
     for weight in module.parameters():
-        if type(weight) is nn.Parameter and not weight.requires_grad and weight.numel() >= SHARED_ELEMENTS:
-            with suppress(RuntimeError):  # it is sparse, or its memory is not torch's own
-                # Torch locks the size of memory that NumPy can see. A write from there would change all clones.
-                if weight.is_cpu and weight.untyped_storage().resizable():
-                    clones[id(weight)] = nn.Parameter(torch._lazy_clone(weight), requires_grad=False)
+        is_frozen = type(weight) is nn.Parameter and not weight.requires_grad
+        if is_frozen and (clone := clone_lazily(weight)) is not None:
+            clones[id(weight)] = nn.Parameter(clone, requires_grad=False)
     return clones
+
+
+def clone_lazily(tensor: Tensor) -> Tensor | None:
+    """Return a copy-on-write clone of a large tensor, or None if it is small or its memory cannot be shared."""
+    with suppress(RuntimeError):  # it is sparse, or its memory is not torch's own
+        # Torch locks the size of memory that NumPy can see. A write from there would change all clones.
+        if tensor.numel() >= SHARED_ELEMENTS and tensor.is_cpu and tensor.untyped_storage().resizable():
+            return torch._lazy_clone(tensor)
+    return None
 
 
 class _DetachingCopies(TorchFunctionMode):

@@ -8,7 +8,6 @@ import warnings
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from functools import partial
 from typing import Any, Final
 
 import numpy as np
@@ -18,6 +17,7 @@ from torch import Tensor, nn
 from torch.nn.utils.rnn import PackedSequence
 from torch.overrides import TorchFunctionMode
 
+from zarathustra.converters.copy_check import check_copy_on_rows
 from zarathustra.converters.graph.builder import Array
 from zarathustra.converters.loading import summarize
 from zarathustra.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
@@ -96,12 +96,26 @@ def count_channels(module: nn.Module) -> int | None:
     return next((layer.in_channels for layer in module.modules() if isinstance(layer, nn.Conv2d)), None)
 
 
-def convert_module(module: nn.Module, architecture: OpenArchitecture) -> Conversion:
-    """Convert a module whose `forward` takes a batch for each input of the project. Raises Invalid."""
+def convert_module(module: nn.Module, architecture: OpenArchitecture, notes: list[str] | None = None) -> Conversion:
+    """Convert a module whose `forward` takes a batch for each input of the project. Raises Invalid.
+
+    The result's `run` uses a copy, which it compares with the module on its first rows. Warnings go to `notes`.
+    """
     prepared = Prepared(module)
     examples = [np.zeros((1, *item.shape), np.int64 if item.is_integer else np.float32) for item in architecture.inputs]
     conversion = convert_onnx(_export(prepared, examples, len(architecture.outputs)), architecture)
-    return replace(conversion, run=partial(_run_in_batches, prepared, [output.shape for output in conversion.outputs]))
+    shapes = [output.shape for output in conversion.outputs]
+    uncompared = [] if notes is None else notes
+    is_compared = False
+
+    def run(batches: Sequence[Array]) -> list[Array]:
+        nonlocal is_compared
+        if not is_compared:
+            uncompared.extend(check_copy_on_rows(module, _to_tensors(batches)))
+            is_compared = True
+        return _run_in_batches(prepared, shapes, batches)
+
+    return replace(conversion, run=run)
 
 
 def describe_module(module: nn.Module, example: object) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:

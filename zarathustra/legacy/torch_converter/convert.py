@@ -16,6 +16,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from zarathustra.converters.copy_check import check_copy_on_rows
 from zarathustra.converters.torch_utils import copy_module, flatten_outputs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -72,7 +73,7 @@ def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engin
 
     Raises Invalid(UNKNOWN_OP) for an unsupported op, naming it and its submodule, and Invalid(TOO_EXPENSIVE) if a limit
     is exceeded. Raises Invalid(BAD_SHAPE) if the engine does not reproduce the module's outputs, and Invalid if the
-    resulting architecture breaks another rule of the format.
+    resulting architecture breaks another rule of the format, or a copy of the module computes something else.
     """
     converted, architecture, trained = _convert(module, example, engine)
     if constant := sorted(set(map(_get_node, converted.architecture.tensors)) - trained):
@@ -116,6 +117,7 @@ def _convert(
     for batch in filter(Tensor.is_floating_point, batches):
         if warning := describe_small_columns(engine, batch.detach().cpu().float().numpy()):
             warnings.warn(warning, stacklevel=4)
+    uncompared = check_copy_on_rows(module, [one if one.is_floating_point() else one.long() for one in batches])
     examples = [_repeat_first_sample(one) for one in batches]
     original = copy_module(module).to("cpu", torch.float32).eval()
     with torch.no_grad():
@@ -130,6 +132,8 @@ def _convert(
     ids = choose_ids(_parse(document), other_tensors, original)
     architecture = json.dumps(_rename(document, ids)).encode()
     converted = build_module(architecture).eval()
+    for warning in uncompared:  # only now, because a module that cannot run at all has its own error
+        warnings.warn(warning, stacklevel=4)
     if returned != converted.architecture.output_shapes:
         warnings.warn(SHAPES_WARNING.format(list(returned), list(converted.architecture.output_shapes)), stacklevel=4)
     load_tensors(converted, {ids[_get_node(name)] + name[name.index(".") :]: one for name, one in tensors.items()})

@@ -93,9 +93,24 @@ def test_shortened_series_is_bit_identical_for_every_input(op: str, first: float
         assert np.array_equal(compute_bits(native, samples), compute_bits(reference, samples)), hex(start)
 
 
-def build_function(op: str) -> Architecture:
-    inputs = (Input("x", (1,), False),)
-    nodes = parse_nodes([{"id": "y", "op": op, "in": ["x"]}], inputs, RULES)
+@pytest.mark.parametrize(("shape", "dim"), [((1,), 1), ((2,), 1), ((35,), -1), ((3, 1), 1), ((2, 3, 4), 2)])
+def test_log_softmax_is_bit_identical_for_close_and_extreme_logits(
+    builds: list[Kernels], shape: tuple[int, ...], dim: int
+) -> None:
+    """The compiled steps flush a tiny difference between logits, which the definition keeps."""
+    architecture, random = build_function("LogSoftmax", shape, dim=dim), np.random.default_rng(0)
+    scales = 2.0 ** random.integers(-45, 40, (2000, *[1] * len(shape)))
+    close = scales * (1 + 2.0**-23 * random.integers(4, size=(2000, *shape)))
+    x = np.concatenate([close, scales * random.standard_normal(close.shape), random.choice(SPECIALS, close.shape)])
+
+    expected, *found = (compute_bits(Graph(architecture, {}, one), {"x": x}) for one in (Kernels(), *builds))
+
+    assert all(np.array_equal(bits, expected) for bits in found)
+
+
+def build_function(op: str, shape: tuple[int, ...] = (1,), **arguments: object) -> Architecture:
+    inputs = (Input("x", shape, False),)
+    nodes = parse_nodes([{"id": "y", "op": op, "in": ["x"], "args": arguments}], inputs, RULES)
     return build_architecture(inputs, nodes, ("y",), engine=FLOAT32)
 
 

@@ -17,7 +17,7 @@ from zarathustra.formats.ops.float32_prices import estimate_bytes
 from zarathustra.scoring.float32.arena import Arena, place_buffers
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.float32.plan import PRICED_ORDERS, build_layer, create_input, plan_node
+from zarathustra.scoring.float32.plan import PRICED_ORDERS, Plan, build_layer, create_input, plan_node
 from zarathustra.scoring.float32.planner import Planner
 from zarathustra.scoring.float32.reference import Kernels
 
@@ -123,6 +123,22 @@ def test_shrinking_batches_of_a_small_model_reuse_one_program() -> None:
             assert np.array_equal(graph.compute({"x": x[-count:]})["y"], expected[-count:])
 
     assert divide.call_count == 2  # padding 64 samples to 20,000 would take longer than binding
+
+
+def test_last_episodes_of_a_larger_model_get_their_own_programs_only_once() -> None:
+    inputs = (Input("x", (16, 8, 8), False),)
+    window = {"in_channels": 16, "out_channels": 16, "kernel_size": 2}
+    nodes = parse_nodes([{"id": "y", "op": "Conv2d", "in": ["x"], "args": window}], inputs, RULES)
+    architecture, random = build_architecture(inputs, nodes, ("y",), engine=FLOAT32), np.random.default_rng(0)
+    tensors = {name: random.standard_normal(spec.shape, np.float32) for name, spec in architecture.tensors.items()}
+    graph, x = Graph(architecture, tensors), random.standard_normal((12, 16, 8, 8))
+
+    with patch.object(Plan, "_bind", autospec=True, side_effect=Plan._bind) as bind:
+        expected = graph.compute({"x": x})["y"]
+        for count in [*range(12, 0, -1)] * 3:
+            assert np.array_equal(graph.compute({"x": x[:count]})["y"], expected[:count])
+
+    assert [call.args[1] for call in bind.call_args_list] == [12, 6, 2]
 
 
 @pytest.mark.parametrize("op", ["Conv2d", "Concat"])

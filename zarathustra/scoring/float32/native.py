@@ -11,7 +11,7 @@ from functools import cache, partial
 from itertools import chain
 from math import inf, prod
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
 import numpy as np
 from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[import-not-found]
@@ -128,9 +128,8 @@ class NativeKernels(Kernels):
     def __init__(self, library: Path) -> None:
         self.name = library.stem.removeprefix("kernels-")
         self._library = ctypes.CDLL(str(validate_library(library)))
-        for name, signature in _SIGNATURES.items():
-            function = getattr(self._library, name)
-            function.argtypes, function.restype = [_TYPES[letter] for letter in signature], ctypes.c_int64
+        for name in _SIGNATURES:
+            getattr(self._library, name).restype = ctypes.c_int64
 
     def build_product(self, weight: Array, bias: Array) -> Product:
         groups, outputs, _ = weight.shape
@@ -203,7 +202,7 @@ class NativeKernels(Kernels):
 
     def measure_attention(self, shape: Sizes) -> int:
         """Return the number of floats that attention needs as workspace."""
-        return int(self._library.measure_attention(shape))
+        return cast(int, self.bind("measure_attention", shape)())
 
     def normalize(self, rows: Array, weight: Array, bias: Array, *, epsilon: float, is_centered: bool) -> Array:
         count, width = rows.shape
@@ -271,8 +270,14 @@ class NativeKernels(Kernels):
         return self.bind("copy", x, to_sizes(*chain(*axes)), len(axes), y)
 
     def bind(self, name: str, *arguments: object) -> Call:
-        """Prepare a call of a C function, with a pointer for each array and struct. The call keeps those alive."""
-        call = partial(getattr(self._library, name), *map(_to_argument, arguments))
+        """Prepare a call of a C function, with a pointer for each array and struct. The call keeps those alive.
+
+        The arguments are converted here. With `argtypes`, ctypes would do so in every call, which takes longer than a
+        small layer's arithmetic.
+        """
+        typed = zip(_SIGNATURES[name], arguments, strict=True)
+        converted = [_TYPES[letter].from_param(_to_argument(value)) for letter, value in typed]
+        call = partial(getattr(self._library, name), *converted)
         vars(call)["owners"] = tuple(_find_owner(one) for one in arguments if isinstance(one, np.ndarray))
         return call
 

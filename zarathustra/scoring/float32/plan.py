@@ -60,8 +60,10 @@ class Plan:
         self._outputs = {name: values[name] for name in outputs}
         self._steps = planner.finish(self._outputs.values())
         self._programs: dict[int, Program] = {}
-        binding = BINDING_WORK * sum(1 + len(node.sources) for node in nodes)
-        self._max_padding = binding // max(1, sum(node.work for node in nodes))  # in samples
+        values_per_batch = sum(1 + len(node.sources) for node in nodes)
+        sample_work = max(1, sum(node.work for node in nodes))
+        self._max_padding = BINDING_WORK * values_per_batch // sample_work  # the samples that cost as much as binding
+        self._cheap_padding = CALL * values_per_batch // sample_work  # and those that cost as much as making the calls
         self._arena, self._lock = Arena(self._programs.clear), Lock()
 
     @property
@@ -91,9 +93,12 @@ class Plan:
         """Return a program for at least this many samples. A batch is padded if that is faster than binding one."""
         if samples in self._programs:
             return self._programs[samples]
-        if fitting := [size for size in self._programs if 0 <= size - samples <= self._max_padding]:
+        is_full = len(self._programs) == BATCH_SIZES
+        # A simulator repeats its small batches, so a program that saves half of their work is worth a free slot.
+        max_padding = self._max_padding if is_full else min(self._max_padding, max(self._cheap_padding, samples - 1))
+        if fitting := [size for size in self._programs if 0 <= size - samples <= max_padding]:
             return self._programs[min(fitting)]
-        if len(self._programs) == BATCH_SIZES:
+        if is_full:
             del self._programs[min(self._programs)]
         self._programs[samples] = self._bind(samples)
         return self._programs[samples]

@@ -230,6 +230,34 @@ def plan_softmax(planner: Planner, layer: Layer, x: Value) -> Value:
     return _plan_rows(planner, x, max(layer["dim"] - 1, -1) % len(x.shape), "softmax")
 
 
+def plan_log_softmax(planner: Planner, layer: Layer, x: Value) -> Value:
+    """Plan x - maximum - log Σ exp(x - maximum).
+
+    Unlike the definition, this flushes a tiny x - maximum. That changes no bit: such a row's sum is at least 2, and
+    subtracting its logarithm rounds the tiny difference away.
+    """
+    axis = max(layer["dim"] - 1, -1) % len(x.shape)
+    order, width, kernels = move_last(len(x.shape), axis), x.shape[axis], planner.kernels
+    before, after = x.shape[:axis], x.shape[axis + 1 :]
+
+    def bind(x: Array, pairs: Array) -> list[Call]:
+        return [kernels.bind("sum_exponentials", x, x.size // width, width, pairs)]
+
+    def take(pairs: Value, column: int) -> Value:
+        index = (slice(None), *[slice(None)] * axis, slice(column, column + 1))
+        return _plan_copy(planner, pairs, index, (*before, 1, *after))
+
+    def apply(op: str, first: Value, *others: Value) -> Value:
+        broadcast = [replace(other, shape=first.shape) for other in others]
+        return planner.add_elementwise(Layer(kernels, op, {}, {}, first.shape), [first, *broadcast], order)
+
+    x = planner.arrange(x, order)
+    pairs = planner.add(Step((x, Value.create((*before, 2, *after), order)), bind))
+    maxima, sums = take(pairs, 0), take(pairs, 1)
+    logarithms = apply("Log", sums)
+    return apply("Sub", apply("Sub", x, maxima), logarithms)
+
+
 def _plan_rows(planner: Planner, x: Value, axis: int, kernel: str, *options: object) -> Value:
     order, width = move_last(len(x.shape), axis), x.shape[axis]
     values = planner.arrange(x, order), Value.create(x.shape, order)
@@ -356,6 +384,7 @@ PLANNERS: Final[Mapping[str, Callable[..., Value | None]]] = {
     **dict.fromkeys(RECURRENT_OPS, plan_recurrent_layer),
     **dict.fromkeys(("LayerNorm", "RMSNorm"), plan_layer_norm),
     "Softmax": plan_softmax,
+    "LogSoftmax": plan_log_softmax,
     "Trees": plan_trees,
     "MeanPool": plan_mean_pool,
     "AdaptiveAvgPool2d": plan_adaptive_average_pool,

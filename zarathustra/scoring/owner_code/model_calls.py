@@ -6,7 +6,9 @@ import numpy as np
 
 from zarathustra.core.reasons import Reason
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
-from zarathustra.scoring.owner_code.messages import Kind, RoundJob
+from zarathustra.scoring.owner_code.messages import CALL_PREFIX, OUTPUT_PREFIX, RoundJob
+
+CALL_HEADERS = {False: CALL_PREFIX + b"\0", True: CALL_PREFIX + b"\1"}  # by whether the model adds noise
 
 Exchange = Callable[[bytes], bytes]  # CALL in, OUTPUT or REFUSAL out
 
@@ -21,8 +23,8 @@ def call_model(exchange: Exchange, job: RoundJob, is_noisy: bool, *inputs: objec
     If there are several outputs, returns a tuple in the architecture's order.
     """
     arrays = [_to_array(values, job) for values in inputs]
-    answer = exchange(encode_arrays(bytes([Kind.CALL, is_noisy]), arrays))
-    if answer[0] != Kind.OUTPUT:
+    answer = exchange(encode_arrays(CALL_HEADERS[is_noisy], arrays))
+    if not answer.startswith(OUTPUT_PREFIX):
         raise ModelRefusedError(Reason.from_code(answer[1:].decode()).short)
     outputs = parse_arrays(answer, 1)
     if job.is_extended:
@@ -38,7 +40,11 @@ def round_values(values: object) -> object:
 
 
 def _to_array(values: object, job: RoundJob) -> Array:
-    array = np.asarray(round_values(values) if job.deal else values)
+    array = np.asarray(values)
+    if array.dtype == np.float32:  # most simulators' observations, which need no rounding
+        return array.astype(np.float64)
+    if job.deal:
+        array = np.asarray(round_values(array))
     if array.dtype.kind not in ("fiub" if job.is_extended else "fiu"):
         raise TypeError(f"the model takes numbers, not {array.dtype}")
     return array.astype(np.float64 if array.dtype.kind == "f" else np.int64)

@@ -18,7 +18,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
-from zarathustra.formats.versions import has_goal
+from zarathustra.formats.versions import FORMATS_OF_0_9, has_goal
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -93,6 +93,25 @@ async def test_positions_are_certified_once_their_format_is_enabled(
         net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/8",)))
     mask = holdout_evaluator("miou", format="evaluator/9", positions={"logits": 1, "axis": "last"})
     assert await settle_baseline(net, mask) == result
+
+
+@pytest.mark.parametrize(
+    ("is_enabled", "result"), [(True, (Outcome.NOT_IMPROVED, {Code.VALID})), (False, (Outcome.EXPIRED, set()))]
+)
+async def test_listed_labels_are_certified_once_their_format_is_enabled(
+    net: Simnet, is_enabled: bool, result: object
+) -> None:
+    for operator in () if is_enabled else net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/9", "evaluator/10")))
+    assert await settle_baseline(net, holdout_evaluator("f1", format="evaluator/11", labels=[1])) == result
+
+
+async def test_packages_get_no_verdict_until_their_format_is_enabled(net: Simnet) -> None:
+    for operator in net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=FORMATS_OF_0_9))
+    with_packages = goal_evaluator().replace(b"EVALUATOR_7", b"EVALUATOR_10")
+    files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
+    assert await settle_baseline(net, with_packages, **files) == (Outcome.EXPIRED, set())
 
 
 async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: Simnet) -> None:

@@ -32,7 +32,15 @@ from zarathustra.formats.ops.operations import (
     Operation,
     PerAxis,
 )
-from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8, EVALUATOR_9
+from zarathustra.formats.versions import (
+    EVALUATOR_3,
+    EVALUATOR_4,
+    EVALUATOR_5,
+    EVALUATOR_6,
+    EVALUATOR_8,
+    EVALUATOR_9,
+    EVALUATOR_11,
+)
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -252,8 +260,8 @@ def build_holdout_evaluator() -> Schema:
             "description": "whether operators certify the gain's lower confidence bound, or the gain itself",
         },
         "weight": {"type": "string", "description": "the label that holds each row's weight"},
-        "targets": _whole(1, goals.MAX_TARGETS)
-        | {"description": "how many columns are scored separately and averaged"},
+        "targets": _whole(1, goals.MAX_PANEL_TARGETS)
+        | {"description": f"how many columns are scored separately and averaged; over 256 need `{EVALUATOR_11}`"},
         "positive_class": _whole(0, 1) | {"description": "required for `binary_f1` and `average_precision`"},
     }
     own_loss: dict[str, Any] = {
@@ -275,12 +283,21 @@ def build_holdout_evaluator() -> Schema:
         },
         "ignore": {"type": "integer", "description": f"since `{EVALUATOR_9}`: the value of a missing label"},
     }
-    since_8 = {"enum": [EVALUATOR_8, EVALUATOR_9]}
+    labels = {
+        "type": "array",
+        "items": _whole(0, goals.MAX_LOGITS - 1),
+        "minItems": 1,
+        "maxItems": goals.MAX_LISTED_LABELS,
+        "uniqueItems": True,
+        "description": f"since `{EVALUATOR_11}`: the classes or tags that count, in ascending order",
+    }
+    since_9 = [EVALUATOR_9, EVALUATOR_11]
+    since_8 = {"enum": [EVALUATOR_8, *since_9]}
     schema = _document(
         holdout.FORMAT,
         "The evaluator of a competition, which scores models on a hidden test set.",
         {
-            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8, EVALUATOR_9]},
+            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5, EVALUATOR_6, EVALUATOR_8, *since_9]},
             "data": _build_data() | {"description": "the public training file"},
             "holdout": {
                 **_object({**hidden, "bytes": _whole(MAX_DATA_BYTES, MAX_TEST_SET_BYTES)}),
@@ -305,19 +322,24 @@ def build_holdout_evaluator() -> Schema:
             "target_scale": target_scale,
             **own_loss,
             **labelling,
+            "labels": labels,
         },
         required=("format", "data", "holdout", "inputs", "metric"),
     )
     older = {"metric": {"enum": list(goals.HOLDOUT_METRICS)}, **dict.fromkeys(added, False)}
     small = {
-        "properties": {"format": {"enum": [EVALUATOR_6, EVALUATOR_8, EVALUATOR_9]}, "gain": {"const": holdout.PLAIN}},
+        "properties": {"format": {"enum": [EVALUATOR_6, EVALUATOR_8, *since_9]}, "gain": {"const": holdout.PLAIN}},
         "required": ["gain"],
     }
     rules = [
         {"if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}},
         {"if": {"required": ["target_scale"]}, "then": {"properties": {"format": since_8}}},
         {
-            "if": {"properties": {"format": {"const": EVALUATOR_9}}},
+            "if": {"properties": {"format": {"const": EVALUATOR_11}}},
+            "else": {"properties": {"labels": False, "targets": {"maximum": goals.MAX_TARGETS}}},
+        },
+        {
+            "if": {"properties": {"format": {"enum": since_9}}},
             "else": {"properties": {**dict.fromkeys(labelling, False), "holdout": {"properties": {"bytes": False}}}},
         },
         {
@@ -386,7 +408,9 @@ def build_metadata() -> Schema:
             "predecessor": {"type": "integer", "description": "the project from whose champion this one starts"},
             "dataset": {
                 "type": "object",
-                "description": "a module's `targets`, `validationRows`, `tokenizer`, `classes`, `ordered`, `hosted`",
+                "description": (
+                    "a module's `targets`, `validationRows`, `tokenizer`, `classes`, `labels`, `ordered`, `hosted`"
+                ),
             },
             "rawOutputs": {
                 "type": "boolean",

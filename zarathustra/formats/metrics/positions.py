@@ -5,7 +5,7 @@ rows, and no step holds more than one batch of logits. `bincount` adds in a fixe
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metrics.losses import Columns, Labels, compute_cross_entropies
+from zarathustra.formats.metrics.statistics import select_present_classes
 
 NO_LABEL: Final = -100  # as in torch and transformers
 OUTSIDE: Final = "O"
@@ -107,9 +108,14 @@ class Tally:
     def count_columns(self, layout: Positions) -> int:
         return self.totals * layout.classes if self.is_per_class else self.totals
 
-    def score_sums(self, sums: Columns) -> float:
-        """Return the score. Raises Invalid(BAD_SCORE) if it is undefined, which never depends on the model."""
+    def score_sums(self, sums: Columns, listed: Sequence[int] | None = None) -> float:
+        """Return the score. Raises Invalid(BAD_SCORE) if it is undefined, which never depends on the model.
+
+        If classes are `listed`, only those of them count that some position has.
+        """
         totals = sums.reshape(self.totals, -1)
+        if listed is not None:
+            totals = totals[:, select_present_classes(totals[0], listed)]
         if not totals[0].any():
             raise Invalid(Reason.BAD_SCORE, "the metric is undefined, because too few rows have a label or an entity")
         return self.score(totals)

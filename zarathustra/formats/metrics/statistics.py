@@ -5,7 +5,7 @@ undefined only because of its labels and weights, never because of a model's out
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -21,19 +21,26 @@ from zarathustra.formats.metrics.losses import Columns, Labels, to_logits_and_la
 class Predictions:
     """A model's outputs and their targets, as rows × columns, with each row's weight.
 
-    A classifier's `logits` and `labels` raise Invalid(BAD_SCORE) if a target is not one of its classes.
+    A classifier's `logits` and `labels` raise Invalid(BAD_SCORE) if a target is not one of its classes. `listed` has
+    the classes or tags that count, if the evaluator names them.
     """
 
     outputs: Columns
     targets: Columns
     weights: Columns
     positive_class: int
+    listed: Sequence[int] | None = None
 
     @classmethod
     def of(
-        cls, outputs: Columns, targets: Columns, weights: Columns | None = None, positive_class: int = 1
+        cls,
+        outputs: Columns,
+        targets: Columns,
+        weights: Columns | None = None,
+        positive_class: int = 1,
+        listed: Sequence[int] | None = None,
     ) -> "Predictions":
-        return cls(outputs, targets, np.ones(len(targets)) if weights is None else weights, positive_class)
+        return cls(outputs, targets, np.ones(len(targets)) if weights is None else weights, positive_class, listed)
 
     @property
     def logits(self) -> Columns:
@@ -82,20 +89,40 @@ class Predictions:
 Statistic = Callable[[Predictions], float]
 
 
+def select_present_classes(actual: Columns, listed: Sequence[int]) -> Labels:
+    """Return the listed classes that occur, given each class's weight. Raises Invalid(BAD_SCORE) if none does."""
+    classes = np.array(listed, np.int64)
+    present = classes[actual[classes] > 0]
+    if not len(present):
+        raise Invalid(Reason.BAD_SCORE, "the metric is undefined, because too few rows have a class that counts")
+    return present
+
+
 def compute_macro_f1(rows: Predictions) -> float:
-    """Return the mean F1 score of all classes that are predicted or present."""
+    """Return the mean F1 score of the listed classes that are present, or else of all that are predicted or present."""
     actual, predicted, hits = rows.count_classes()
     sizes = actual + predicted
-    return _mean(2 * hits[sizes > 0] / sizes[sizes > 0])
+    counted = sizes > 0 if rows.listed is None else select_present_classes(actual, rows.listed)
+    return _mean(2 * hits[counted] / sizes[counted])
 
 
 def compute_micro_f1(rows: Predictions) -> float:
-    """Return the F1 score of all tags' cells together. With one class per row, micro F1 equals the accuracy."""
-    if (tags := rows.targets.shape[1]) == 1:
-        actual, _, hits = rows.count_classes()
+    """Return the F1 score of all tags' cells together, or of the listed ones. Of all classes, it is the accuracy."""
+    if rows.targets.shape[1] == 1:
+        return _compute_micro_f1_of_classes(rows)
+    tags = slice(None) if rows.listed is None else list(rows.listed)
+    outputs, targets = rows.outputs[:, tags], rows.targets[:, tags]
+    weights = rows.weights.repeat(targets.shape[1])
+    return compute_binary_f1(Predictions.of(outputs.reshape(-1, 1), targets.reshape(-1, 1), weights))
+
+
+def _compute_micro_f1_of_classes(rows: Predictions) -> float:
+    actual, predicted, hits = rows.count_classes()
+    if rows.listed is None:
         return sum_in_order(hits) / sum_in_order(actual)
-    cells = rows.outputs.reshape(-1, 1), rows.targets.reshape(-1, 1)
-    return compute_binary_f1(Predictions.of(*cells, rows.weights.repeat(tags)))
+    select_present_classes(actual, rows.listed)  # without any, the outputs would decide whether there is a score
+    counted = list(rows.listed)
+    return 2 * sum_in_order(hits[counted]) / sum_in_order(actual[counted] + predicted[counted])
 
 
 def compute_binary_f1(rows: Predictions) -> float:

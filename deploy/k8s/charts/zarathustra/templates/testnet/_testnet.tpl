@@ -1,6 +1,6 @@
 {{- /* The default FORMATS. It is not a value, because `helm upgrade --reuse-values` would keep the previous list. */ -}}
 {{- define "zarathustra.testnetFormats" -}}
-evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,float32,architecture/2,architecture/3,architecture/4,architecture/5
+evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,float32,architecture/2,architecture/3,architecture/4,architecture/5
 {{- end }}
 
 {{- /* The defaults of releases 0.3.0 to 0.7.0, which had the list among their values. */ -}}

@@ -23,7 +23,7 @@ from tests.kit.scoring.holdout import (
     large_evaluator,
     mean_evaluator,
 )
-from tests.kit.scoring.positions import position_evaluator, tag_evaluator, tagger_job
+from tests.kit.scoring.positions import ROWS, position_evaluator, tag_evaluator, tagger_job
 from zarathustra.core.promotion import compute_gain
 from zarathustra.core.types import Ppm
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
@@ -49,8 +49,29 @@ EVALUATOR_9_CASES = {
         for metric in ("auroc", "binary_f1", "cross_entropy", "micro_f1", "subset_accuracy")
     },
 }
+MORE_LABELS = {"first": ROWS["text"][:, 0] % 5, "unless_first_tag": (ROWS["tags"][:, 0] != 1).astype(np.int32)}
+MORE_ROWS = save(ROWS | MORE_LABELS)
+MORE_DATA = json.loads(tag_evaluator())["data"]
+MORE_DATA["labels"] |= dict.fromkeys(MORE_LABELS, 1)
+LISTED: dict[str, Any] = {"format": "evaluator/11", "data": MORE_DATA}
+ONE_LOGIT: dict[str, Any] = {"target": "tags", "positions": {"logits": 1, "axis": "last"}}
+ONE_CLASS: dict[str, Any] = {"target": "first", "inputs": {"text": {"generator": "data"}}}  # 5 of 30 classes occur
+EVALUATOR_11_CASES = {
+    "f1 of listed classes of positions": position_evaluator("f1", labels=[1, 2, 4], **LISTED),
+    "weighted miou of listed classes": position_evaluator(labels=[0, 3], weight="weight", **LISTED),
+    "dice": position_evaluator("binary_f1", positive_class=1, **ONE_LOGIT, **LISTED),
+    **{
+        f"{metric} of listed tags": tag_evaluator(metric, labels=[0, 7, 29], weight="weight", **LISTED)
+        for metric in ("auroc", "binary_f1", "cross_entropy", "micro_f1")
+    },
+    **{
+        f"{metric} of listed classes": holdout_evaluator(metric, labels=[1, 3, 7], **ONE_CLASS, **LISTED)
+        for metric in ("f1", "micro_f1")
+    },
+    "auroc without an undefined tag": tag_evaluator(weight="unless_first_tag", **LISTED),
+}
 LARGE_CASE = "rmse of int16, with a declared size"
-CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES, *EVALUATOR_9_CASES, LARGE_CASE)
+CASES = (*HOLDOUT_METRICS, *EVALUATOR_8_CASES, *EVALUATOR_9_CASES, LARGE_CASE, *EVALUATOR_11_CASES)
 
 
 def main() -> None:
@@ -70,6 +91,8 @@ def build_jobs(metric: str) -> list[ScoringJob]:
         return [replace(job, evaluator=EVALUATOR_8_CASES[metric]) for job in build_jobs("rmse")]
     if metric in EVALUATOR_9_CASES:
         return [tagger_job(EVALUATOR_9_CASES[metric], skill) for skill in (0.5, 2)]
+    if metric in EVALUATOR_11_CASES:
+        return [replace(tagger_job(EVALUATOR_11_CASES[metric], skill), data=MORE_ROWS) for skill in (0.5, 2)]
     if metric == LARGE_CASE:
         data = save({name: (100 * values).astype(np.int16) for name, values in load(TEST_SET).items()})
         evaluator = large_evaluator(target_scale=100)

@@ -15,6 +15,7 @@ from zarathustra.drafting.metric_choice import is_for_tags
 from zarathustra.drafting.tensors import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 from zarathustra.files.arrays import encode_data_set
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.metrics import Metric
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
@@ -116,9 +117,31 @@ def is_one_hot(labels: Array, metric: str | None) -> bool:
 
 def list_rare_classes(hidden_rows: Mapping[str, int]) -> str:
     """List the classes that too few hidden rows have, with those counts. The text is empty if there are none."""
-    rare = [f"{name} ({rows})" for name, rows in hidden_rows.items() if rows < RARE_ROWS]
-    others = f" and {len(rare) - NAMED_CLASSES:,} more" if len(rare) > NAMED_CLASSES else ""
-    return ", ".join(rare[:NAMED_CLASSES]) + others
+    return abbreviate_classes([f"{name} ({rows})" for name, rows in hidden_rows.items() if rows < RARE_ROWS])
+
+
+def abbreviate_classes(names: Sequence[str]) -> str:
+    """List the first few classes or tags, and count the others."""
+    others = f" and {len(names) - NAMED_CLASSES:,} more" if len(names) > NAMED_CLASSES else ""
+    return ", ".join(names[:NAMED_CLASSES]) + others
+
+
+def describe_absent_classes(names: Sequence[str], metric: Metric) -> str:
+    """Return the start of a warning about classes that no hidden row has, but that the metric counts if predicted."""
+    return (
+        f"No hidden row has these classes: {abbreviate_classes(names)}. Each counts as 0 in {metric.label} once it is "
+        "predicted, so a model that is no better can gain by never predicting them."
+    )
+
+
+def warn_about_absent_classes(metric: Metric, hidden: Encoded, classes: Sequence[str]) -> list[str]:
+    """Warn if a table's or prediction file's test set lacks one of the `classes`, and the metric counts it anyway."""
+    if not metric.counts_absent_classes or hidden.targets.ndim > 1:
+        return []
+    sizes = np.bincount(hidden.targets, hidden.weights, minlength=len(classes))
+    absent = [name for name, size in zip(classes, sizes, strict=False) if not size]
+    remedy = "Add such rows, merge the classes, or use --metric balanced-accuracy."
+    return [f"{describe_absent_classes(absent, metric)} {remedy}"] if absent else []
 
 
 def describe_rare_classes(hidden_rows: Mapping[str, int]) -> dict[str, str]:

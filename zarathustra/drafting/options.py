@@ -20,6 +20,7 @@ from zarathustra.formats import metrics
 from zarathustra.formats.metadata import MAX_TITLE
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.formats.release_key import KeyPair, generate_key_pair
+from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.runtime.network_file import LEGACY_ENGINES
 from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
 
@@ -159,6 +160,10 @@ class Options:
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
+
+    def lacks_format(self, name: str) -> bool:
+        """Return whether the network is known to lack a format. Without a network, no evaluator format is listed."""
+        return EVALUATOR_4 in self.formats and name not in self.formats
 
     @property
     def takes_predictions(self) -> bool:

@@ -23,7 +23,13 @@ from zarathustra.datasets.tables.decimal_marks import infer_decimal_mark
 from zarathustra.datasets.tables.table import RawTable
 from zarathustra.drafting.baselines.objectives import fit_constant_value
 from zarathustra.drafting.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
-from zarathustra.drafting.labels import Encoded, check_target_precision, number_groups, select_complete_rows
+from zarathustra.drafting.labels import (
+    Encoded,
+    check_target_precision,
+    number_groups,
+    select_complete_rows,
+    warn_about_absent_classes,
+)
 from zarathustra.drafting.metric_choice import choose_scoring, put_positive_class_last
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import Parts, count_scorable_rows, describe_scoring, measure_target_scale
@@ -186,13 +192,15 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
         )
     if test is not None and len(board):
         warnings += warn_about_shared_groups(test, training, labels, hidden=hidden, board=board)
+    test_set = _encode_rows(setup, labels, extras, hidden, listed)
+    warnings += warn_about_absent_classes(chosen, test_set, setup.target.classes)
     return _Layout(
         solution=solution,
         setup=allow_other_class(setup, chosen),
         evaluator=evaluator,
         listed=listed,
         scored=scored,
-        test_set=_encode_rows(setup, labels, extras, hidden, listed),
+        test_set=test_set,
         leaderboard=_encode_rows(setup, labels, extras, board, listed),
         notes={
             **_describe_rows(solution, options, hidden=len(hidden), board=len(board)),

@@ -1,38 +1,51 @@
 """Divides the test rows, scores the owner's module on the hidden ones, and encodes the competition's files."""
 
-from typing import Any
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, Final
 
 from zarathustra.converters.modules import ConvertedModule
+from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
-from zarathustra.datasets.arrays import Arrays, count_rows
+from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
 from zarathustra.datasets.data_file import DataFile
 from zarathustra.drafting.baselines.validation import OWN, PseudoValues, Validation
-from zarathustra.drafting.parts import LeaderboardRows, Parts
+from zarathustra.drafting.parts import LeaderboardRows, Parts, find_scoring_problem
 from zarathustra.files.arrays import EVALUATOR_9_DATA, encode_arrays
 from zarathustra.formats.preprocessing import Array
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.formats.versions import EVALUATOR_9
+from zarathustra.formats.versions import EVALUATOR_9, EVALUATOR_11, upgrade_format
 from zarathustra.sdk.competitions.creating.drafts import set_gain_rule
 from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION
 from zarathustra.sdk.module_competitions import metric_keys, scoring
 from zarathustra.sdk.module_competitions.budget import Fit, fit_to_budget
+from zarathustra.sdk.module_competitions.counted_labels import (
+    Counting,
+    build_muting_mask,
+    choose_labels,
+    parse_draft,
+    read_labels,
+)
 from zarathustra.sdk.module_competitions.division import divide_rows
 from zarathustra.sdk.module_competitions.job import Job
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
 from zarathustra.sdk.module_competitions.rows import Rows
 from zarathustra.sdk.module_competitions.targets import describe_classes
 
+MORE_LABELS: Final = "add test rows with other labels, or choose another metric"
+NEEDS_EVALUATOR_11: Final = f"{EVALUATOR_11}, which the network's operators must have enabled"
+
 
 def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: bytes) -> Parts:
     """Return the competition's files. Raises Invalid unless torch and the operators' engine agree on the score."""
     pipeline, options, evaluator = job.pipeline, job.options, job.build_evaluator(rows)
     division = divide_rows(pipeline, rows, evaluator, options, ordered=job.module_options.ordered, outputs=job.width)
-    if division.has_rare_tags:
-        evaluator["format"] = EVALUATOR_9
     about_loss = _check_loss(job, division.hidden)
     fit = fit_to_budget(converted.architecture, evaluator, division, options)
+    fit, counting = _settle_labels(job, fit, division.leaderboard)
     training, test_set = _encode(pipeline, fit.public), _encode(pipeline, fit.hidden)
 
     options.progress("scoring it in torch")
@@ -44,7 +57,8 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
     scores = scoring.score_as_operators(spec, converted, test_set.content, in_torch)
 
     labels = fit.hidden[pipeline.targets[0]]
-    rare_classes = metric_keys.check_rare_classes(spec.evaluator.goals[0], labels, job.module_options.classes or ())
+    muting_gain, about_muting = _measure_muting(job, spec, fit.hidden, outputs)
+    by_column = metric_keys.check_scoring_by_column(spec.evaluator.goals[0], job.layout, job.module_options)
     notes = _describe_labels(job, spec, labels) | _count_parts(rows, fit) | _describe_score(job, spec, scores, in_torch)
     return Parts(
         architecture=fit.architecture,
@@ -56,10 +70,54 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
         training=training,
         test_set=test_set,
         validation=Validation(test_set.rows, {OWN: scores}, OWN, is_on_test_set=True),
-        notes={**fit.notes, **notes, **rows.notes, **division.notes},
-        warnings=[*division.warnings, *about_loss, *doubts, *rare_classes],
+        notes={**fit.notes, **notes, **counting.notes, **about_muting, **rows.notes, **division.notes},
+        warnings=[*division.warnings, *about_loss, *doubts, *by_column, *counting.warnings],
+        muting_gain=muting_gain,
         leaderboard=_to_leaderboard(pipeline, division.leaderboard),
     )
+
+
+def _settle_labels(job: Job, fit: Fit, leaderboard: Arrays | None) -> tuple[Fit, Counting]:
+    """Fix which classes or tags count, and choose the oldest format that can score them in all three files."""
+    pipeline, options = job.pipeline, job.options
+    if pipeline.loss is not None:
+        return fit, Counting(fit.evaluator)
+
+    def find_problem(evaluator: Mapping[str, Any], rows: Arrays, *, needs_blocks: bool = True) -> str:
+        parsed, stored = parse_draft(evaluator), pipeline.to_stored(rows)
+        return find_scoring_problem(parsed, stored, outputs=job.width, needs_blocks=needs_blocks)
+
+    def can_score(evaluator: Mapping[str, Any]) -> bool:
+        first = select_rows(fit.public, slice(count_rows(fit.hidden)))
+        if find_problem(evaluator, first) or find_problem(evaluator, fit.hidden):
+            return False
+        return leaderboard is None or not find_problem(evaluator, leaderboard, needs_blocks=False)
+
+    if problem := find_problem(upgrade_format(fit.evaluator, EVALUATOR_11), fit.hidden):
+        raise Invalid(Reason.BAD_DATA, f"on the hidden rows, {problem}: {MORE_LABELS}")
+    names = job.module_options.classes or ()
+    counting = choose_labels(
+        fit.evaluator, *read_labels(pipeline, fit.hidden), width=job.width, names=names, options=options
+    )
+    evaluator = counting.evaluator
+    if "targets" in evaluator and evaluator["format"] != EVALUATOR_11:  # later formats tolerate rarer tags
+        candidates = [evaluator, *(upgrade_format(evaluator, name) for name in (EVALUATOR_9, EVALUATOR_11))]
+        evaluator = next(filter(can_score, candidates), evaluator)
+    if evaluator["format"] == EVALUATOR_11 and EVALUATOR_11 not in options.formats:
+        counting = replace(counting, notes={**counting.notes, "format": NEEDS_EVALUATOR_11})
+    return replace(fit, evaluator=evaluator), counting
+
+
+def _measure_muting(job: Job, spec: ProjectSpec, hidden: Arrays, outputs: Array | None) -> tuple[Micro, dict[str, str]]:
+    """Return what never predicting the absent classes gains, which the margin must cover, and the summary's line."""
+    (goal,) = spec.evaluator.goals
+    if job.options.is_class or not goal.definition.counts_absent_classes:
+        return Micro(0), {}
+    mask = build_muting_mask(goal, *read_labels(job.pipeline, hidden), job.width)
+    if mask is None or not (gain := scoring.measure_muting_gain(job.pipeline, goal, hidden, outputs, mask)):
+        return Micro(0), {}
+    shown = f"{spec.measure.format_gain(gain)} in {spec.measure.name}"
+    return gain, {"absent classes": f"never predicting them gains {shown}, which is added to the margin"}
 
 
 def _check_loss(job: Job, hidden: Arrays) -> list[str]:

@@ -32,6 +32,7 @@ def write_metadata(
         warnings += [] if tokenizer else ["Entrants get only tokens. Name the `tokenizer`, so that they can add texts."]
     classes = tuple(metadata.clean_text(name)[: metadata.MAX_TITLE] or "unnamed" for name in own.classes or ())
     dataset = metadata.DatasetInfo(tuple(pipeline.targets), validation_rows, tokenizer, classes, own.ordered)
+    dataset = replace(dataset, labels=tuple(map(int, own.labels or ())))
     optional = {
         "description": own.description,
         "links": {f"training data, SHA-256 {link.sha256}": link.url for link in options.links},

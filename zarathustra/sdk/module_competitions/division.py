@@ -13,13 +13,12 @@ from zarathustra.datasets.arrays import Arrays, count_rows, select_rows
 from zarathustra.datasets.splits import is_sorted_by_label
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import find_scoring_problem
-from zarathustra.formats.architecture import FLOAT32
-from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251  (no graph yet)
+from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.evaluators.holdout import split_blocks
-from zarathustra.formats.strict_json import encode_document
-from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
+from zarathustra.formats.versions import EVALUATOR_9, EVALUATOR_11, upgrade_format
 from zarathustra.scoring.rows import RowScorer
+from zarathustra.sdk.module_competitions.counted_labels import parse_draft
 from zarathustra.sdk.module_competitions.overlap import Order, Overlap, count_gap_rows, find_overlap, measure_leak
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
 from zarathustra.sdk.module_competitions.row_files import RowFiles
@@ -57,8 +56,7 @@ SHUFFLED: Final = (
 class Division:
     """The rows of the three files. `leaderboard` is None if there is none.
 
-    `has_rare_tags` means that only `evaluator/9` defines the metric on them. The first `spare_rows` hidden rows were
-    meant for a leaderboard that was dropped, and `objection` says why it was.
+    The first `spare_rows` hidden rows were meant for a leaderboard that was dropped, and `objection` says why it was.
     """
 
     public: Arrays
@@ -66,7 +64,6 @@ class Division:
     leaderboard: Arrays | None = None
     notes: Mapping[str, str] = field(default_factory=dict)
     warnings: Sequence[str] = ()
-    has_rare_tags: bool = False
     spare_rows: int = 0
     objection: str = ""
 
@@ -77,6 +74,7 @@ class _Scoring:
 
     pipeline: Pipeline
     evaluator: Evaluator
+    leaderboard_evaluator: Evaluator
     outputs: int
 
     @property
@@ -85,7 +83,8 @@ class _Scoring:
 
     def find_problem(self, rows: Arrays, *, needs_blocks: bool = True) -> str:
         labels = self.pipeline.to_stored(rows)
-        return find_scoring_problem(self.evaluator, labels, outputs=self.outputs, needs_blocks=needs_blocks)
+        evaluator = self.evaluator if needs_blocks else self.leaderboard_evaluator
+        return find_scoring_problem(evaluator, labels, outputs=self.outputs, needs_blocks=needs_blocks)
 
     def list_labels(self, hidden: Arrays) -> set[int]:
         """Return the classes that these rows have, or the tags that are both set and unset in at least two blocks."""
@@ -124,16 +123,11 @@ def divide_rows(
     outputs: int,
 ) -> Division:
     """Set aside a leaderboard unless it would leak or cannot be scored, and warn of hidden targets in public rows."""
-    usual, newest = (
-        _Scoring(pipeline, parse_evaluator(encode_document({**evaluator, "format": version}), FLOAT32), outputs)
-        for version in (evaluator["format"], EVALUATOR_9)
-    )
-    is_older_network = EVALUATOR_4 in options.formats and EVALUATOR_9 not in options.formats
-    scoring = usual if is_older_network else newest
     positions = rows.chosen.positions
     is_complete = len(positions) == count_rows(rows.test)
     as_given = rows.test if is_complete else select_rows(rows.test, np.sort(positions))
     shuffled = select_rows(rows.test, positions)
+    scoring = _choose_scoring(pipeline, evaluator, shuffled, options, outputs)
     overlap = find_overlap(as_given, pipeline.inputs, pipeline.targets)
     divide = partial(_divide, scoring, rows, overlap, options)
     if options.group:
@@ -147,9 +141,20 @@ def divide_rows(
     # A smooth series follows from its own last values, which is no leak.
     inputs = [name for name in pipeline.inputs if overlap.series is None or name != overlap.series.column]
     leaks += check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
-    division = replace(division, public=_mix_training_rows(usual, rows, count_rows(division.hidden)))
-    has_rare_tags = usual.goal.target_count > 1 and not _is_scorable(usual, division)
-    return replace(division, has_rare_tags=has_rare_tags, warnings=[*leaks, *division.warnings])
+    public = _mix_training_rows(replace(scoring, evaluator=parse_draft(evaluator)), rows, count_rows(division.hidden))
+    return replace(division, public=public, warnings=[*leaks, *division.warnings])
+
+
+def _choose_scoring(
+    pipeline: Pipeline, evaluator: Mapping[str, Any], test: Arrays, options: Options, outputs: int
+) -> _Scoring:
+    """Return how rare a tag may be. If all test rows define every tag, a division must not cost the hidden ones any."""
+    strict = parse_draft(evaluator if options.lacks_format(EVALUATOR_9) else upgrade_format(evaluator, EVALUATOR_9))
+    lenient = parse_draft(upgrade_format(evaluator, EVALUATOR_11))  # it skips undefined tags
+    scoring = _Scoring(pipeline, strict, strict if options.lacks_format(EVALUATOR_11) else lenient, outputs)
+    if scoring.goal.has_tags and scoring.find_problem(test):
+        return _Scoring(pipeline, lenient, lenient, outputs)
+    return scoring
 
 
 def _divide_by_default(
@@ -174,7 +179,10 @@ def _find_cost_of_order(scoring: _Scoring, in_order: Division, at_random: Divisi
     """Return what the competition would lose by keeping the owner's order instead of shuffling, or an empty text."""
     if problem := scoring.find_problem(in_order.hidden):
         return problem
-    if lost := scoring.list_labels(at_random.hidden) - scoring.list_labels(in_order.hidden):
+    lost = scoring.list_labels(at_random.hidden) - scoring.list_labels(in_order.hidden)
+    if scoring.goal.labels:  # the others do not count
+        lost &= set(scoring.goal.labels)
+    if lost:
         if scoring.goal.target_count > 1:
             return f"the hidden rows would not define the metric for the tag {min(lost)}"
         return f"the hidden rows would lack the class {min(lost)}"
@@ -268,13 +276,6 @@ def _check_public_rows(scoring: _Scoring, rows: Rows, hidden: Arrays, overlap: O
         for name, share in shares.items()
         if share >= MAX_TRAINING_LEAK
     ]
-
-
-def _is_scorable(scoring: _Scoring, division: Division) -> bool:
-    first = select_rows(division.public, slice(count_rows(division.hidden)))
-    if scoring.find_problem(first) or scoring.find_problem(division.hidden):
-        return False
-    return division.leaderboard is None or not scoring.find_problem(division.leaderboard, needs_blocks=False)
 
 
 def _mix_training_rows(scoring: _Scoring, rows: Rows, hidden_rows: int) -> Arrays:

@@ -7,15 +7,14 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.drafting.labels import RARE_ROWS, list_rare_classes
 from zarathustra.drafting.metric_choice import TAG_METRICS, choose_scoring
 from zarathustra.drafting.options import Options
 from zarathustra.formats.evaluators.data_set import MAX_COLUMNS
-from zarathustra.formats.evaluators.goals import FIRST, LAST, MAX_TARGETS, Goal
+from zarathustra.formats.evaluators.goals import FIRST, LAST, MAX_PANEL_TARGETS, MAX_TARGETS, Goal
 from zarathustra.formats.metrics import METRICS, Metric, get_metric
 from zarathustra.formats.metrics.positions import NO_LABEL, OUTSIDE, Positions, is_entity_tag
 from zarathustra.formats.preprocessing import Array, Target
-from zarathustra.formats.versions import EVALUATOR_9
+from zarathustra.formats.versions import EVALUATOR_9, EVALUATOR_11, upgrade_format
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.pipeline import USUAL_TARGETS
 
@@ -43,8 +42,8 @@ def describe_metric(
         raise Invalid(Reason.BAD_SHAPE, f"{why}, but {name!r} has {columns:,}: shrink or crop it, or pass a `loss`")
     if own.ignore_index is not None and (columns == 1 or not metric.is_classification):
         raise Invalid(Reason.BAD_SETTING, "`ignore_index` is for the classes of tokens or pixels, and for tags")
-    if layout and not _fits_columns(layout, metric, flat, own):
-        return _describe_positions(name, labels, layout, metric, own)
+    if layout and not _fits_columns(layout, metric, flat, own, options):
+        return _describe_positions(name, labels, layout, own, options)
     if columns != width and not (metric.is_classification and columns == 1):
         why = f"{metric.option} cannot compare {width:,} outputs with the {columns:,} values of {name!r} in each row"
         if metric.is_classification:
@@ -54,16 +53,40 @@ def describe_metric(
     return _describe_columns(name, flat, width, own, options, is_per_column=bool(layout or own.keeps_metric))
 
 
-def _fits_columns(layout: Positions, metric: Metric, labels: Array, own: ModuleOptions) -> bool:
+def _fits_columns(layout: Positions, metric: Metric, labels: Array, own: ModuleOptions, options: Options) -> bool:
     """Return whether to score each position of a small binary mask as a target of its own, which older operators can.
 
-    For a mean loss without missing labels, that gives the same score.
+    For a mean loss without missing labels, that gives the same score. For an F1 it does not, so that is done only to
+    keep the last round's scoring, or on a network that could not run the competition otherwise.
     """
     if layout.logits > 1 or labels.shape[1] > MAX_TARGETS or metric.needs_positions:
         return False
+    if own.labels is not None:  # they name classes, and not columns
+        return False
     if metric.tally is None:
         return True
-    return bool(own.keeps_metric) if metric.statistic else not (labels == get_gap_value(own)).any()
+    has_gaps = bool((labels == get_gap_value(own)).any())
+    if metric.statistic is None:
+        return not has_gaps
+    if has_gaps and options.lacks_format(EVALUATOR_9):  # the columns would need that format too
+        return False
+    return bool(own.keeps_metric) or options.lacks_format(_get_position_format(metric))
+
+
+def _get_position_format(metric: Metric) -> str:
+    return EVALUATOR_11 if metric.is_binary else EVALUATOR_9
+
+
+def check_scoring_by_column(goal: Goal, layout: Positions | None, own: ModuleOptions) -> list[str]:
+    """Warn if an old network makes the F1 of a small mask a mean over its positions."""
+    metric = goal.definition
+    if not (layout and goal.has_tags and metric.statistic and metric.tally) or own.keeps_metric:
+        return []
+    return [
+        f"Your network lacks {_get_position_format(metric)}, so {metric.label} is computed for each of the "
+        f"{goal.target_count:,} tokens or pixels on its own, and then averaged. With that format, it is computed over "
+        "all of them together, as is usual."
+    ]
 
 
 def _describe_columns(
@@ -82,8 +105,16 @@ def _describe_columns(
         _require_class_names(names, classes)
     elif not metric.compares_rows:  # one mean over all values, as torch's losses compute it
         labels = labels.ravel()
+    keys = _choose_scoring(name, labels, classes, own, options, is_per_column=is_per_column)
+    return upgrade_format(keys | gaps, EVALUATOR_9) if gaps else keys
+
+
+def _choose_scoring(
+    name: str, labels: Array, classes: int, own: ModuleOptions, options: Options, *, is_per_column: bool = False
+) -> dict[str, Any]:
+    names = own.classes or ()
     positive = str(names.index(options.positive_class)) if options.positive_class in names else options.positive_class
-    keys = choose_scoring(
+    return choose_scoring(
         Target(name, tuple(map(str, range(classes)))),
         labels,
         metric=options.metric,
@@ -91,17 +122,21 @@ def _describe_columns(
         weight=None,
         is_raw=True,
         is_per_column=is_per_column,
+        max_targets=MAX_PANEL_TARGETS,
     )
-    return keys | gaps
 
 
 def _describe_positions(
-    name: str, labels: Array, layout: Positions, metric: Metric, own: ModuleOptions
+    name: str, labels: Array, layout: Positions, own: ModuleOptions, options: Options
 ) -> dict[str, Any]:
+    metric = get_metric(str(options.metric))
     if metric.tally is None:
-        offered = ", ".join(other.option for other in METRICS.values() if other.tally)
+        offered = ", ".join(other.option for other in METRICS.values() if other.tally and not other.is_binary)
         why = f"{name!r} has a label for each token or pixel, which {metric.option} cannot score"
         raise Invalid(Reason.BAD_SETTING, f"{why}: use {offered}, or your own `loss`")
+    if metric.is_binary and layout.classes > 2:
+        why = f"{metric.option} is for two classes, but the module has {layout.classes:,} for each token or pixel"
+        raise Invalid(Reason.BAD_SETTING, f"{why}: use f1, and name the classes that count, as in `labels=[1]`")
     gaps = _describe_gaps(name, labels, layout.classes, own)
     if layout.logits == 1 and labels[0].squeeze().ndim > 1:
         for axis in (1, labels.ndim - 1):
@@ -110,7 +145,8 @@ def _describe_positions(
     positions: dict[str, Any] = {"logits": layout.logits, "axis": FIRST if layout.is_class_axis_first else LAST}
     if metric.needs_entity_tags:
         positions["tags"] = _list_entity_tags(own)
-    return {"format": EVALUATOR_9, "metric": metric.name, "positions": positions, **gaps}
+    keys = _choose_scoring(name, labels.ravel(), 2, own, options) if metric.is_binary else {}
+    return {**keys, "format": _get_position_format(metric), "metric": metric.name, "positions": positions, **gaps}
 
 
 def _list_entity_tags(own: ModuleOptions) -> list[str]:
@@ -140,7 +176,7 @@ def _describe_gaps(name: str, labels: Array, classes: int, own: ModuleOptions) -
     if len(known) < 2:
         why = f"{name!r} has fewer than two classes, because {gap} means no label"
         raise Invalid(Reason.BAD_DATA, f"{why}. If it is a class, such as a mask's foreground, give it the number 1")
-    return {"format": EVALUATOR_9, "ignore": gap}
+    return {"ignore": gap}
 
 
 def _require_classes(name: str, values: Array, classes: int, advice: str) -> None:
@@ -167,7 +203,8 @@ def explain_metric(goal: Goal, count: int) -> str:
         axes = "classes × positions" if layout.is_class_axis_first else "positions × classes"
         outputs = "one logit for each" if layout.logits == 1 else f"logits as {axes}"
         subject = f"{count:,} tokens or pixels in each row, with {layout.classes:,} classes"
-        return f"{metric.label} of {subject}; the module returns {outputs}{skipped}"
+        label = f"{metric.label} (Dice) for class {goal.positive_class}" if metric.is_binary else metric.label
+        return f"{label} of {subject}; the module returns {outputs}{skipped}"
     if count == 1 or metric.is_own_loss:
         return ""
     if goal.target_count == 1:
@@ -175,7 +212,8 @@ def explain_metric(goal: Goal, count: int) -> str:
         return f"{pooled}; scikit-learn would average the columns' roots" if metric.takes_root else pooled
     if metric.joins_targets:
         return f"{metric.label} of {count:,} tags{skipped}"
-    return f"{metric.label} of each of the {count:,} columns, averaged{skipped}"
+    columns = f"{len(goal.labels):,} of the {count:,}" if goal.labels else f"each of the {count:,}"
+    return f"{metric.label} of {columns} columns, averaged{skipped}"
 
 
 def compare_with_last_round(
@@ -195,24 +233,3 @@ def compare_with_last_round(
     if (goal.metric, goal.target_count) == (last.metric, last.target_count):
         return []
     return [f"{option} is now as in scikit-learn. In competition {own.after} it was {old}, so the scores differ."]
-
-
-def check_rare_classes(goal: Goal, labels: Array, names: Sequence[str]) -> list[str]:
-    """Warn of classes that few hidden rows have, if each class counts as much as any other."""
-    tally = goal.definition.tally
-    if not (goal.positions and tally and tally.is_per_class):
-        return []
-    present = np.concatenate([np.unique(row) for row in labels]).astype(np.int64)
-    rows = np.bincount(present[present != goal.ignored], minlength=goal.positions.classes)
-    counts = {
-        names[number] if names else str(number): count
-        for number, count in enumerate(rows.tolist())
-        if number != goal.ignored
-    }
-    if not (rare := list_rare_classes(counts)):
-        return []
-    return [
-        f"Fewer than {RARE_ROWS} hidden rows have these classes: {rare}. Each class counts as much as any "
-        f"other in {goal.definition.label}, even if it is only predicted, so gains are hard to prove. Add such rows, "
-        "or merge the classes."
-    ]

@@ -107,7 +107,7 @@ def test_sorted_numbers_are_shuffled_with_a_warning_about_a_trend(tmp_path):
         (mark((100, 120), (800, 803)), "auc", "the metric is undefined"),
         (mark((50, 200)), "accuracy", "there would be no leaderboard: the rows are sorted by their label"),
         (np.arange(ROWS) % 2 + 2 * mark((10, 11), (90, 91), (200, 201)), "f1", "would lack the class 2"),
-        (np.stack([np.arange(ROWS) % 2, mark((505, 520))], axis=1), "auc", "(column|tag) 1"),
+        (np.stack([np.arange(ROWS) % 2, mark((510, 520))], axis=1), "auc", "(column|tag) 1"),
     ],
 )
 def test_rows_are_shuffled_if_their_order_would_cost_the_metric_a_label_or_the_leaderboard(

@@ -267,7 +267,7 @@ def test_masks_are_predicted_in_their_shape_and_rare_classes_get_a_warning(tmp_p
     masks[::40, 0, 0] = 3
     draft = create(tmp_path / "p", **job(IMAGES, masks, segmenter(5), "miou"))
     assert "Fewer than 10 hidden rows have these classes: 3 (" in " ".join(draft.warnings)
-    assert ", 4 (0). Each class" in " ".join(draft.warnings)
+    assert draft.notes["not counted"].startswith("4, which no hidden row has")
 
     found = zarathustra.load_predictor(tmp_path / "p").predict({"x": IMAGES[:2], "target": np.full((2, 4, 6), np.nan)})
 

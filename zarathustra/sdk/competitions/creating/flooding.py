@@ -81,7 +81,7 @@ def estimate_luck(
     scorer, (model, tensors) = RowScorer.of(*loaded.goals), read_model(spec.architecture, baseline, base)
     (given,), rows = model.inputs, loaded.data.rows
     if scorer.metric.is_language_model:  # a likelihood gains at most z²/2 nats in total, whatever the noise
-        return _round_up(scorer.unit * rarity**2 / 2 / (rows * prod(given.shape)))
+        return round_gain_up(scorer.unit * rarity**2 / 2 / (rows * prod(given.shape)))
     (targets,) = loaded.compute_targets({name: one for name, one in loaded.data.tensors.items() if name != given.id})
     chosen = _choose_rows(targets, prod(model.output_shapes[0]), has_classes=scorer.metric.is_classification)
     columns = {name: values[chosen] for name, values in loaded.data.tensors.items()}
@@ -92,7 +92,7 @@ def estimate_luck(
     features = inputs[:, :MAX_FEATURES] if inputs.ndim == 2 and not given.is_integer else outputs[:, :0]
     weights, groups = loaded.compute_weights(columns), columns.get(GROUP)
     sample = Sample(scorer, features, outputs, targets[chosen], weights, groups, chosen.mean(), rarity)
-    return _round_up(compute_luck(sample))
+    return round_gain_up(compute_luck(sample))
 
 
 def compute_luck(sample: Sample) -> float:
@@ -121,7 +121,8 @@ def _choose_rows(targets: Array, width: int, *, has_classes: bool) -> Array:
     return is_chosen
 
 
-def _round_up(gain: float) -> Micro:
+def round_gain_up(gain: float) -> Micro:
+    """Return a gain in millionths, rounded up to two digits."""
     micro = max(1, ceil(gain * MICRO))
     return Micro(micro + -micro % 10 ** max(0, len(str(micro)) - 2))
 

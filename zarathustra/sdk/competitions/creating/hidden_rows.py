@@ -12,11 +12,12 @@ from zarathustra.datasets.features import format_count, take_rows
 from zarathustra.drafting.baselines.objectives import fit_constant
 from zarathustra.drafting.baselines.problem import Folds, Problem, find_scale
 from zarathustra.drafting.baselines.validation import Validation, score_outputs
-from zarathustra.drafting.labels import Encoded, attach_labels, describe_rare_classes
+from zarathustra.drafting.labels import Encoded, attach_labels, describe_rare_classes, warn_about_absent_classes
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import describe_split
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
@@ -83,11 +84,13 @@ def check_test_set(
         notes["duplicates"] = (
             f"{format_count(duplicates, 'hidden row')} with the same inputs and target as a training row"
         )
+    warnings = warn_about_absent_classes(get_metric(problem.metric), hidden, target.classes)
     if duplicates < MANY_DUPLICATES * rows:
-        return []
+        return warnings
     return [
+        *warnings,
         f"{duplicates / rows:.0%} of the hidden rows are duplicates of training rows, so memorizing earns a gain. "
-        "Unless new data repeats rows as often, remove the duplicates or use --group."
+        "Unless new data repeats rows as often, remove the duplicates or use --group.",
     ]
 
 

@@ -88,3 +88,12 @@ def warn_about_copies(prize: GuaranteedPrize, token: Token) -> list[str]:
         "No margin is set, because one that rules out luck would stop honest entrants too. Unless somebody does "
         f"better, an invited entrant can win {token.format(prize.guaranteed)} with a lucky copy of the baseline."
     ]
+
+
+def warn_about_lost_guarantee(margin: Micro, measure: Measure) -> str:
+    """Say why a module's competition guarantees nothing, although its owner has not asked for that."""
+    return (
+        "No part of the prize is guaranteed. To cover the classes that no hidden row has, the margin is "
+        f"{measure.format_gain(margin)} in {measure.name}, and the contracts allow a guarantee only up to "
+        f"{measure.format_gain(MAX_MARGIN)}. Add test rows of those classes, so that entrants can rely on a payment."
+    )

@@ -23,6 +23,7 @@ from zarathustra.sdk.network.config import save_network
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.projects.predecessor import RECORD
+from zarathustra.sdk.publishing import siblings
 from zarathustra.sdk.publishing.folders import load_project, validate_successor
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.store.unixfs import compute_cid
@@ -148,7 +149,8 @@ async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(li
     assert "--after 3" in await line.run("project extend 2 7d", status=1)
 
 
-async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_path):
+async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_path, monkeypatch):
+    monkeypatch.setattr(siblings, "DEVELOPMENT_CHAINS", ())  # as on a public chain
     await close_project(line.client, 2)
     await publish_project(line.client, build_successor(2, 0.5), LINE_TERMS)
     await line.certify(0.5, 0.5)

@@ -21,6 +21,7 @@ from zarathustra.core.types import Address, Cid, ProjectId, Seed
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.runtime.network_file import DEVELOPMENT_CHAINS
 from zarathustra.scoring.evaluation import Score, evaluate
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation.preflight import OpenScorer
@@ -160,10 +161,12 @@ class SiblingCheck:
     async def _is_replaced(self, sibling: Sibling) -> bool:
         """Return whether paying for a sibling's champion is surely a mistake.
 
-        Tutorials repeat a project that is still open, and courses repeat a closed one with play money. A successor
-        leaves a collapsed champion behind on purpose, so creating it again would not end the refusal.
+        Tutorials repeat a project that is still open, and with play money, they and courses repeat a closed one. A
+        successor leaves a collapsed champion behind on purpose, so creating it again would not end the refusal.
         """
-        if not sibling.is_closed or self.reader.network.is_private:
+        network = self.reader.network
+        has_play_money = network.is_private or network.deployment.chain_id in DEVELOPMENT_CHAINS
+        if has_play_money or not sibling.is_closed:
             return False
         is_successor = self.artefacts.spec.metadata.predecessor is not None
         if not is_successor and sibling.baseline != compute_cid(self.artefacts.parameters):

@@ -50,10 +50,15 @@ async def close(market, project_id):
     await close_project(open_account(market, ACCOUNTS[OWNER]), project_id)
 
 
-async def check(market, files, *, account=OWNER, is_private=False, force=False, open_scorer=open_unsandboxed):
-    """Return the warnings, or the refusal."""
+async def check(
+    market, files, *, account=OWNER, chain_id=1, is_private=False, force=False, open_scorer=open_unsandboxed
+):
+    """Return the warnings, or the refusal. By default, the network file claims that the chain is mainnet."""
     client, warnings = open_account(market, ACCOUNTS[account]), []
-    reader = replace(client.reader, network=replace(client.reader.network, is_private=is_private))
+    deployment = replace(client.reader.network.deployment, chain_id=chain_id)
+    reader = replace(
+        client.reader, network=replace(client.reader.network, deployment=deployment, is_private=is_private)
+    )
     try:
         await siblings.SiblingCheck(reader, client.address, files, LINE_TERMS, warnings.append).run(
             open_scorer, force=force
@@ -77,6 +82,7 @@ async def test_only_the_replacement_of_a_closed_project_on_a_public_network_is_r
     for files in (successor, repeated):
         assert (await check(market, files)).startswith("new_champion: the champion of your project 2")
         assert (await check(market, files, is_private=True)).startswith(warning)
+        assert (await check(market, files, chain_id=31_337)).startswith(warning)
         assert (await check(market, files, force=True)).startswith(warning)
     assert (await check(market, unrelated)).startswith(warning)
 

@@ -35,7 +35,6 @@ from tests.kit.relayer import (
     run_relayer,
 )
 from tests.kit.signing.join_codes import create_join_code
-from tests.kit.sizes import slow_except
 from zarathustra.chain.abi import GOVERNANCE, Contract, encode_arguments
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contract_releases import FIFTH, NEWEST
@@ -62,7 +61,7 @@ WALLET = b"\x77" * 20  # has never been used
 # The blocks of a competition's steps. If the fork starts in one, that step is estimated before it, and mined after it.
 REGISTERING, DEADLINE, CLAIMING = 50, 60, 90
 FORKS = {"osaka": None, "amsterdam": 0, "fork at registration": REGISTERING, "fork at claim": CLAIMING}
-under_both_forks = pytest.mark.parametrize("fork", slow_except(["osaka", "amsterdam"], "amsterdam"))
+under_both_forks = pytest.mark.parametrize("fork", ["osaka", "amsterdam"])
 
 
 @pytest.fixture

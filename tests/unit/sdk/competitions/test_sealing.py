@@ -115,7 +115,6 @@ def test_seed_is_secret_if_rows_come_in_groups_and_zero_if_they_are_shuffled() -
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["table", "sentences", "images"])
 def test_public_files_do_not_depend_on_hidden_rows(kind: str) -> None:
     def make_inputs(seed: int) -> np.ndarray:

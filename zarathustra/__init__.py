@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.competitions.host.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
     from zarathustra.sdk.continuous.drafts import ContinuousDraft
+    from zarathustra.sdk.environments.episodes import Episodes
     from zarathustra.sdk.evaluation.dry_runs import Trial
     from zarathustra.sdk.inference.loading import load_predictor
     from zarathustra.sdk.inference.predictor import Predictions, Predictor
@@ -69,6 +70,7 @@ __all__ = [
     "ContinuousDraft",
     "Draft",
     "EntryList",
+    "Episodes",
     "Estimate",
     "Grade",
     "Invalid",
@@ -121,6 +123,7 @@ _MODULES: Final = {
     "ContinuousDraft": "zarathustra.sdk.continuous.drafts",
     "Draft": "zarathustra.sdk.competitions.creating.drafts",
     "EntryList": "zarathustra.sdk.competitions.entrant.entry_lists",
+    "Episodes": "zarathustra.sdk.environments.episodes",
     "Estimate": "zarathustra.sdk.competitions.creating.drafts",
     "Grade": "zarathustra.sdk.competitions.host.grades",
     "Invalid": "zarathustra.core.errors",

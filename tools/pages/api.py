@@ -26,7 +26,7 @@ Import these names from `zarathustra`. The [README](../../README.md) shows them 
 
 TOPICS: Final = {
     "Accounts, projects and submissions": "connect Zarathustra ProjectHandle Update SubmissionHandle",
-    "Creating a project": "create_continuous ContinuousDraft "
+    "Creating a project": "create_continuous Episodes ContinuousDraft "
     "create_module_competition create_competition Draft Estimate check_project CheckReport encode_data_set",
     "Classes": "join Invitation Grade",
     "Training": "load_module load_champion generate_data ModuleRows OpenFolder encode_model Trial Measure",

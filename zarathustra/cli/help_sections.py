@@ -79,8 +79,9 @@ OPTIONS: Final[Mapping[str, Sections]] = {
     },
     "project init": {
         "A continuous project from your PyTorch model": (
-            "--module --evaluator --weights --goal --higher-is-better --best --reward --duration"
+            "--module --evaluator --packages --weights --goal --higher-is-better --best --reward --duration"
         ),
+        "A Gymnasium environment as its test": "--env --vec-normalize --episodes --max-steps --sample-actions",
         "A competition for your PyTorch model": (
             "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at"
         ),

@@ -12,16 +12,26 @@ import click
 
 from zarathustra.cli.context import FILE, PathType
 from zarathustra.cli.output import show_progress, showing_progress
+from zarathustra.cli.owner.init_environment import (
+    ENVIRONMENT_OPTIONS,
+    environment_options,
+    find_environment,
+    is_saved_model,
+)
 from zarathustra.drafting.options import Options
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.competitions.creating.drafts import Draft
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
+from zarathustra.sdk.environments.episodes import Episodes
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.network.config import Network
 
 Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that it then forbids, and why
 
-MODULE_OPTIONS: Final = ("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration")
+MODULE_OPTIONS: Final = (
+    *("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration"),
+    *("packages", "call", "env", *ENVIRONMENT_OPTIONS),
+)
 SHARED_OPTIONS: Final = ("metric", "licence", "after")
 TEST_OPTIONS: Final = (
     "test",
@@ -49,13 +59,22 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "--module",
             metavar="FILE:CLASS",
             is_eager=True,  # it decides which values --metric can have
-            help="Your PyTorch model, such as model.py:Net or 'model.py:Net(width=64)'. The file will be published.",
+            help="Your PyTorch model, such as model.py:Net or 'model.py:Net(width=64)'. The file will be published. "
+            "With --env, it may also be your own saved Stable-Baselines3 model, such as ppo.zip.",
         ),
         click.option(
             "--evaluator",
             type=FILE,
             help="With --module: a Python file that defines evaluate(model, rng), generate(rng, n), or both.",
         ),
+        click.option(
+            "--packages",
+            multiple=True,
+            metavar="NAME",
+            help="With --module and --goal: a module or package of yours that the test imports. Repeatable. It is "
+            "published, and so are the pure-Python libraries that the test needs. For only those, pass ''.",
+        ),
+        environment_options,
         click.option(
             "--weights",
             type=PathType(exists=True, path_type=Path),
@@ -105,7 +124,8 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
         click.option(
             "--call",
             metavar="FUNCTION",
-            help="With --test: a function call(module, *inputs) in the module's file, to run instead of forward.",
+            help="With --test or --env: a function call(module, *inputs) in the module's file, to run instead of "
+            "forward.",
         ),
         click.option(
             "--class-name",
@@ -186,11 +206,30 @@ def init_module_competition(
 def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | None) -> ContinuousDraft:
     """Build the module that the options name, and write its project."""
     with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
-        from zarathustra.sdk.continuous.creation import create_project  # needs torch
-        from zarathustra.sdk.continuous.model_source import build_module
+        from zarathustra.sdk.continuous.model_source import load_function
+        from zarathustra.sdk.environments.creation import EnvironmentTask, create_from_model  # needs torch
 
-        settings = dict(given)
-        module, source = build_module(settings.pop("module"), settings.pop("weights", None))
-        evaluator = settings.pop("evaluator")
+        env = find_environment(given["env"]) if "env" in given else None
+        model, source = _load_model(given, env)
+        episodes = Episodes(
+            count=given.get("episodes"), max_steps=given.get("max_steps"), sample="samples_actions" in given
+        )
+        test = given["evaluator"] if env is None else EnvironmentTask(env, episodes)
+        settings = {field.name: given[field.name] for field in fields(ContinuousOptions) if field.name in given}
+        if "packages" in settings:
+            settings["packages"] = [name for name in settings["packages"] if name]
+        if "call" in settings:
+            settings["call"] = load_function(given["module"], given["call"])
+            source = f"{source}# Its `call` is {' '.join(given['call'].split())}\n"
         options = ContinuousOptions(**settings, source=source, progress=show_progress)
-        return asyncio.run(create_project(folder, module, None, evaluator, options, network))
+        return asyncio.run(create_from_model(folder, model, None, test, options, network))
+
+
+def _load_model(given: Mapping[str, Any], env: Any) -> tuple[Any, str | None]:
+    """Return the model of --module, and its source if that is a file."""
+    from zarathustra.sdk.continuous.model_source import build_module
+    from zarathustra.sdk.environments.algorithms import load_saved_model
+
+    if is_saved_model(given):
+        return load_saved_model(Path(given["module"]), given.get("vec_normalize"), env), None
+    return build_module(given["module"], given.get("weights"))

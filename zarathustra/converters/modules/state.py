@@ -12,6 +12,7 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.modules.calls import call_module
+from zarathustra.converters.modules.policies import Normalizer
 from zarathustra.converters.torch_utils import copy_module
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -106,6 +107,9 @@ def _find_updated(module: nn.Module, batch: Sequence[Tensor]) -> set[str]:
     # These need not change in one pass: a BatchNorm that is skipped, and the sign of a spectral norm's single row.
     norms = {name.removesuffix(COUNTER) for name in module.state_dict() if name.endswith(COUNTER)}
     spectral = {name[:-2] for name in changed if name.endswith(("._v", "weight_v", "._u", "weight_u"))}
+    for path, layer in module.named_modules():
+        if isinstance(layer, Normalizer):  # VecNormalize updates these, outside of `forward`
+            changed.update(name for name, _ in layer.named_buffers(path))
     changed |= {name + end for name in norms for end in ("running_mean", "running_var")}
     return changed | {name + end for name in spectral for end in ("_u", "_v")}
 

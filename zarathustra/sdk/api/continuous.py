@@ -5,19 +5,24 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.api.default_network import find_network
 from zarathustra.sdk.competitions.deadlines import Deadline
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
+from zarathustra.sdk.environments.episodes import Episodes
 
 
 def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     folder: str | PathLike[str],
     module: Any,
-    example: Any,
-    evaluator: str | PathLike[str],
+    example: Any = None,
+    evaluator: str | PathLike[str] | None = None,
     *,
+    env: str | Callable[[], Any] | None = None,
+    episodes: Episodes | None = None,
     goal: float | None = None,
     metric: str | None = None,
     higher_is_better: bool | None = None,
@@ -43,11 +48,16 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     Args:
         folder: A new or empty folder.
         module: The `torch.nn.Module`, with the trained weights to beat. Contributors can change its trainable
-            parameters and BatchNorm statistics. Its other tensors stay fixed.
+            parameters and BatchNorm statistics. Its other tensors stay fixed. It may also be a Stable-Baselines3
+            model, whose VecNormalize statistics then count as weights.
         example: A batch of inputs: a tensor or array, or a tuple of them. With None, it is taken from the evaluator.
         evaluator: The path of a Python file that defines `evaluate(model, rng)`, `generate(rng, n)`, or both.
             `evaluate` calls the model on NumPy arrays, and returns one loss per sample, or one number. `generate`
             returns the inputs and targets of `n` samples, on which contributors train.
+        env: Instead of an evaluator: the id of a Gymnasium environment in pure Python, or a function that builds one.
+            The metric is the mean return. The module gets a batch of observations, and returns continuous actions, or a
+            logit for each discrete action. The function and the libraries that it needs are published.
+        episodes: With `env`: the number of episodes in a round, their time limit, and whether actions are sampled.
         goal: The value of your metric that earns the whole reward. On the way there, every halving of the distance to
             `best` earns about the same. Without a goal, the project gets the linear pay and the clips of release 0.7.0.
         metric: Without `evaluate`: "mse", "mae", "rmse", "r2", "accuracy", "log-loss", "f1" or "auc". With it, the name
@@ -79,9 +89,15 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
 
     Example:
         print(zarathustra.create_continuous("burgers", trained, torch.zeros(1, 64), "evaluator.py", goal=1e-5, best=0))
+        print(zarathustra.create_continuous("pole", ppo, env="CartPole-v1", goal=490, best=500))
     """
-    from zarathustra.sdk.continuous.creation import create_project  # needs torch
+    from zarathustra.sdk.environments.creation import EnvironmentTask, create_from_model  # needs torch
 
+    if (env is None) == (evaluator is None):
+        raise Invalid(Reason.BAD_ARGUMENT, "pass either the path of an `evaluator` or an `env`")
+    if env is None and episodes is not None:
+        raise Invalid(Reason.BAD_ARGUMENT, "`episodes` needs an `env`")
+    test = EnvironmentTask(env, episodes or Episodes()) if evaluator is None else Path(evaluator)
     options = ContinuousOptions(
         goal=goal,
         metric=metric,
@@ -97,4 +113,4 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         licence=licence,
         packages=packages,
     )
-    return run_sync(create_project(Path(folder), module, example, Path(evaluator), options, *find_network(network)))
+    return run_sync(create_from_model(Path(folder), module, example, test, options, *find_network(network)))

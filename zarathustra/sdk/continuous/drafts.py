@@ -29,6 +29,7 @@ class ContinuousOptions:
     call: Callable[..., Any] | str | None = None
     data: Mapping[str, Any] | None = None
     packages: Sequence[str] | None = None
+    longest_round_seconds: float = 0.0  # if a better model can make a round last longer than the baseline's
     source: str | None = None
     progress: Callable[[str], None] = lambda _step: None
 

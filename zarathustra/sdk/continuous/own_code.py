@@ -171,7 +171,7 @@ def observe_calls(evaluator: OwnFile, model: TorchModel) -> tuple[TorchModel, li
         nonlocal model
         call = model.bind(args, kwargs)
         if not calls and not model.example:
-            model = _choose_types(model, call)
+            model = choose_types(model, call)
         if not calls or len(list_arrays(call)) > len(list_arrays(calls[-1])):
             calls.append(deepcopy(call))
         return model.run(call)
@@ -200,7 +200,7 @@ def _suggest_call(model: Callable[..., Any]) -> Iterator[None]:
         raise
 
 
-def _choose_types(model: TorchModel, call: Arguments) -> TorchModel:
+def choose_types(model: TorchModel, call: Arguments) -> TorchModel:
     arrays = map(np.asarray, list_arrays(call).values())
     choices = [(one, one.astype(float)) if one.dtype.kind in "iub" else (one,) for one in arrays]
     for example in product(*choices):

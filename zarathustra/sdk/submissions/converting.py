@@ -12,7 +12,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
-from zarathustra.files.weights import encode_model, encode_weights
+from zarathustra.files.weights import encode_model, encode_weights, is_sb3_model
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
@@ -94,6 +94,8 @@ async def _convert(
 ) -> tuple[bytes, Usage | None]:
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
+        if is_sb3_model(model):
+            model = _read_policy(model, architecture)
         _require_weights_only(model, content)
         if architecture.weights:
             return await _convert_state(reader, project_id, model, architecture), None
@@ -104,6 +106,17 @@ async def _convert(
             return await _convert_predictions(reader, artefacts, architecture, setup, model), None
         content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model)
     return content, measure_usage(architecture, content)
+
+
+def _read_policy(model: Any, architecture: Architecture) -> Any:
+    """Return a Stable-Baselines3 model as a torch module, with the statistics that its weights were trained on."""
+    from zarathustra.converters.modules.policies import read_trained_policy  # needs torch
+
+    policy, warnings = read_trained_policy(model)
+    policy.require_same_normalization(architecture.tensors)
+    for warning in warnings:
+        warn_user(warning)
+    return policy
 
 
 async def _convert_state(reader: Reader, project_id: ProjectId, model: Any, architecture: Architecture) -> bytes:

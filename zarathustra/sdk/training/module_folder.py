@@ -26,7 +26,7 @@ from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIA
 from zarathustra.sdk.projects.folder import DATA as DATA_FILE
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
 
-ModuleT = TypeVar("ModuleT", bound=nn.Module)
+ModuleT = TypeVar("ModuleT")
 
 
 def load_module(folder: str | PathLike[str]) -> nn.Module:
@@ -54,7 +54,8 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     the module computes something else than the project's model.
 
     Args:
-        module: An instance of the class that the owner passed to `create_continuous` or `create_competition`.
+        module: An instance of the class that the owner passed to `create_continuous` or `create_competition`, or a
+            Stable-Baselines3 model like the owner's. Its VecNormalize gets the champion's statistics.
         folder: The pulled project. An owner's own folder has the baseline instead.
 
     Raises:
@@ -63,11 +64,9 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     Example:
         module = zarathustra.load_champion(Surrogate(), "project-2")
     """
-    from zarathustra.converters.modules import load_weights  # needs the extra `torch`
+    from zarathustra.converters.modules.loading import load_into  # needs the extra `torch`
 
-    load_weights(module, *_read_model(folder))
-    module.eval()
-    return module
+    return load_into(module, *_read_model(folder))
 
 
 def generate_data(

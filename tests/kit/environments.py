@@ -1,0 +1,160 @@
+"""Environments and helpers for the tests of `env=`. Import this only after the fixture `model_packages`."""
+
+from contextlib import closing
+
+import gymnasium as gym
+import numpy as np
+import stable_baselines3 as sb3
+import torch
+from gymnasium import spaces
+from stable_baselines3.common.evaluation import evaluate_policy
+from stable_baselines3.common.monitor import Monitor
+from stable_baselines3.common.torch_layers import BaseFeaturesExtractor
+from stable_baselines3.common.vec_env import DummyVecEnv, VecNormalize
+
+from zarathustra import Episodes
+from zarathustra.converters.modules.policies import Policy
+from zarathustra.files.weights import is_sb3_model
+from zarathustra.sdk.continuous.torch_model import TorchModel
+from zarathustra.sdk.environments.evaluator import write_test
+from zarathustra.sdk.environments.factory import build_environment
+
+SMALL = {
+    "PPO": {"n_steps": 32, "batch_size": 32, "n_epochs": 1},
+    "A2C": {},
+    **{name: {"buffer_size": 100, "learning_starts": 24, "batch_size": 8} for name in ("DQN", "SAC", "TD3")},
+}
+
+
+def build_space(name):
+    return {
+        "box": lambda: spaces.Box(-2, 6, (3,)),
+        "matrix": lambda: spaces.Box(-1, 3, (2, 2)),
+        "image": lambda: spaces.Box(0, 255, (5, 4, 3), np.uint8),
+        "discrete": lambda: spaces.Discrete(5),
+        "shifted": lambda: spaces.Discrete(5, start=-2),
+        "multi-discrete": lambda: spaces.MultiDiscrete([3, 4]),
+        "multi-binary": lambda: spaces.MultiBinary(3),
+        "dict": lambda: spaces.Dict({"position": build_space("box"), "cell": build_space("discrete")}),
+        "tuple": lambda: spaces.Tuple([build_space("box"), build_space("discrete")]),
+        "text": lambda: spaces.Dict({"mission": spaces.Text(8)}),
+    }[name]()
+
+
+class Matching(gym.Env):
+    """Shows random observations, and pays for a product of observation and action. Episodes differ in length."""
+
+    def __init__(self, observations, actions):
+        self.observation_space, self.action_space = build_space(observations), build_space(actions)
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        self.observation_space.seed(int(self.np_random.integers(2**31)))
+        self.shown = self.observation_space.sample()
+        return self.shown, {}
+
+    def step(self, action):
+        seen = spaces.flatten(self.observation_space, self.shown).astype(float)
+        weights = 1 + np.arange(np.size(action))
+        reward = np.cos(seen @ np.arange(seen.size)) * (1 + np.ravel(action) @ weights)
+        self.shown = self.observation_space.sample()
+        return self.shown, reward, self.np_random.random() < 0.2, False, {}
+
+
+def matching(observations="box", actions="discrete"):
+    def make_env():
+        return gym.wrappers.TimeLimit(Matching(observations, actions), 6)
+
+    return make_env
+
+
+class SameSeed(gym.Wrapper):
+    def reset(self, **_options):
+        return self.env.reset(seed=0)
+
+
+class Centering(gym.ObservationWrapper):
+    mean = 0.0
+
+    def observation(self, observation):
+        self.mean += 0.01 * (observation - self.mean)
+        return observation - self.mean
+
+
+class PixelFeatures(BaseFeaturesExtractor):
+    def __init__(self, space):
+        super().__init__(space, 24)
+        self.layer = torch.nn.Conv2d(3, 2, 2)
+
+    def forward(self, pixels):
+        return self.layer(pixels).flatten(1)
+
+
+def pole():
+    return gym.make("CartPole-v1", max_episode_steps=30)
+
+
+def endless():
+    return gym.make("CartPole-v1").unwrapped
+
+
+def monitored():
+    return Monitor(pole())
+
+
+def doubling_monitored():
+    return gym.wrappers.TransformReward(Monitor(pole()), lambda reward: 2 * reward)
+
+
+def normalizing():
+    return gym.wrappers.NormalizeObservation(pole())
+
+
+def scaling_rewards():
+    return gym.wrappers.NormalizeReward(pole())
+
+
+def centering():
+    return Centering(pole())
+
+
+def same_seed():
+    return SameSeed(pole())
+
+
+def vectorized():
+    return DummyVecEnv([pole])
+
+
+def build_model(algorithm, make, *, normalize=None, wrap=lambda venv: venv, seed=0, **options):
+    """Return a small untrained model. `normalize` has the options of a VecNormalize."""
+    venv = wrap(DummyVecEnv([make]))
+    layers = {"net_arch": [8]} | options.pop("policy_kwargs", {})
+    if venv.observation_space.dtype == np.uint8:
+        layers["features_extractor_class"] = PixelFeatures
+    policy = "MultiInputPolicy" if isinstance(venv.observation_space, spaces.Dict) else "MlpPolicy"
+    venv = venv if normalize is None else VecNormalize(venv, **normalize)
+    return getattr(sb3, algorithm)(policy, venv, seed=seed, policy_kwargs=layers, **SMALL[algorithm], **options)
+
+
+def write(model, env, **settings):
+    """Return the test of a model in an environment, and the model as a module."""
+    module = Policy(model) if is_sb3_model(model) else model
+    with closing(build_environment(env)) as made:
+        return write_test(env, made, Episodes(**{"count": 4} | settings), module, None, ()), module
+
+
+def play(test, module, seed=0):
+    """Return the evaluator's returns for a module in torch."""
+    return test.file.execute()["evaluate"](TorchModel(module), np.random.default_rng(seed))
+
+
+def evaluate_with_library(model, make, rng, count=4):
+    """Return the mean return of `evaluate_policy`, on the seeds that the evaluator takes from this generator."""
+    venv = DummyVecEnv([make] * count)
+    venv.seed(int(rng.integers(2**31)))
+    if (trained := model.get_vec_normalize_env()) and trained.norm_obs:
+        settings = {name: getattr(trained, name) for name in ("clip_obs", "epsilon", "norm_obs_keys")}
+        venv = VecNormalize(venv, training=False, norm_reward=False, **settings)
+        venv.obs_rms = trained.obs_rms
+    return evaluate_policy(model, venv, count, warn=False)[0]

@@ -1,0 +1,131 @@
+"""Prepares an environment and a Stable-Baselines3 model for the ordinary creation of a continuous project."""
+
+from contextlib import closing
+from dataclasses import dataclass, replace
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any, Final
+
+from torch import nn
+
+from zarathustra.converters.modules.policies import Policy, read_trained_policy
+from zarathustra.converters.modules.vec_envs import check_wrappers
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.files.weights import is_sb3_model
+from zarathustra.sdk.continuous.creation import create_project
+from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
+from zarathustra.sdk.continuous.packing.installed import importing_beside
+from zarathustra.sdk.continuous.torch_model import apply_call
+from zarathustra.sdk.environments.algorithms import describe_model, validate_model
+from zarathustra.sdk.environments.episodes import Episodes
+from zarathustra.sdk.environments.evaluator import PATH, write_test
+from zarathustra.sdk.environments.factory import build_environment
+from zarathustra.sdk.network.client import OpenReader, open_reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.folder import require_empty
+
+METRIC: Final = "return"
+FIXED_EPISODES: Final = (
+    "the environment plays the same episode for every seed, so a policy could memorize it. Let `reset(seed=…)` choose "
+    "a random start, with `self.np_random`"
+)
+
+
+@dataclass(frozen=True)
+class EnvironmentTask:
+    """The owner's `env`, which is an id or a function, and how to play it."""
+
+    env: Any
+    episodes: Episodes
+
+
+async def create_from_model(
+    folder: Path,
+    model: Any,
+    example: object,
+    test: Path | EnvironmentTask,
+    options: ContinuousOptions,
+    network: Network | None,
+    connect: OpenReader = open_reader,
+) -> ContinuousDraft:
+    """Like `create_project`, but the model may be from Stable-Baselines3, and the test may be an environment."""
+    require_empty(folder)
+    module, warnings = model, list[str]()
+    if is_sb3_model(model):
+        is_replaced = options.after is not None  # by the champion, so its own statistics do not matter
+        module, warnings = (Policy(model), check_wrappers(model)) if is_replaced else read_trained_policy(model)
+        options = replace(options, source=describe_model(model, options.call))
+    before = {name: tensor.clone() for name, tensor in module.state_dict().items()} if module is not model else {}
+    try:
+        if isinstance(test, Path):
+            draft = await create_project(folder, module, example, test, options, network, connect)
+        else:
+            draft = await _create_for_environment(folder, model, module, example, test, options, network, connect)
+    except BaseException:
+        if before:  # a successor has loaded weights that do not match the model's statistics
+            module.load_state_dict(before)
+        raise
+    if before and options.after is not None:
+        module.write_statistics(model)
+    return replace(draft, warnings=[*warnings, *draft.warnings])
+
+
+async def _create_for_environment(
+    folder: Path,
+    model: Any,
+    module: Any,
+    example: object,
+    task: EnvironmentTask,
+    options: ContinuousOptions,
+    network: Network | None,
+    connect: OpenReader,
+) -> ContinuousDraft:
+    _validate_arguments(module, task, options)
+    options.progress("trying the environment")
+    packages = () if options.packages is None else options.packages
+    with importing_beside(PATH), closing(build_environment(task.env)) as made:
+        if is_sb3_model(model):
+            validate_model(model, made, sample=task.episodes.sample)
+        test = write_test(task.env, made, task.episodes, apply_call(module, options.call), example, packages)
+    options = replace(
+        options,
+        metric=options.metric or (METRIC if options.after is None else None),
+        higher_is_better=True,
+        packages=packages,
+        longest_round_seconds=test.longest_round_seconds,
+    )
+    try:
+        draft = await create_project(folder, module, example, test.file, options, network, connect)
+    except Invalid as error:
+        if (
+            "the same for every seed" in error.message
+        ):  # its advice is about an evaluator that the owner has not written
+            raise Invalid(error.reason, FIXED_EPISODES) from error
+        raise
+    return replace(draft, notes={"env": test.summary, **draft.notes}, warnings=[*test.warnings, *draft.warnings])
+
+
+def _validate_arguments(module: Any, task: EnvironmentTask, options: ContinuousOptions) -> None:
+    is_bare_policy = hasattr(type(module), "obs_to_tensor")
+    rules = (
+        (find_spec("gymnasium") is None, "`env` needs Gymnasium: pip install gymnasium"),
+        (
+            not isinstance(module, nn.Module),
+            f"pass a Stable-Baselines3 model or a torch.nn.Module, not a {type(module).__name__}",
+        ),
+        (
+            is_bare_policy and options.call is None,
+            "pass the Stable-Baselines3 model instead of its `policy`, which lacks the statistics of VecNormalize",
+        ),
+        (not isinstance(task.episodes, Episodes), "`episodes` takes settings, such as `zarathustra.Episodes(count=8)`"),
+        (
+            options.goal is None and options.after is None,
+            "`env` needs a `goal`: the mean return that earns the whole reward",
+        ),
+        (options.higher_is_better is False, "with `env`, a higher return is always better: negate the rewards"),
+        (options.data is not None, "`env` takes no `data`: put the files into your package, and name it in `packages`"),
+    )
+    for is_broken, why in rules:
+        if is_broken:
+            raise Invalid(Reason.BAD_ARGUMENT, why)

@@ -1,0 +1,31 @@
+"""The settings of a test in an environment. Importing them needs neither torch nor Gymnasium."""
+
+from dataclasses import dataclass
+from numbers import Integral
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+
+
+@dataclass(frozen=True, kw_only=True)
+class Episodes:
+    """How `create_continuous` plays the episodes of its `env`.
+
+    Attributes:
+        count: The episodes in one round, which run side by side. By default up to 32, fewer in a slow environment.
+        max_steps: The step at which an episode is truncated. It is required if the environment has no time limit.
+        sample: Whether actions are sampled, with the round's generator. By default, the policy takes its best action.
+
+    Example:
+        episodes = zarathustra.Episodes(max_steps=200)
+        zarathustra.create_continuous("maze", model, env=make_maze, episodes=episodes, goal=0.9)
+    """
+
+    count: int | None = None
+    max_steps: int | None = None
+    sample: bool = False
+
+    def __post_init__(self) -> None:
+        for name, value in (("count", self.count), ("max_steps", self.max_steps)):
+            if value is not None and (isinstance(value, bool) or not isinstance(value, Integral) or value < 1):
+                raise Invalid(Reason.BAD_ARGUMENT, f"the episodes' `{name}` must be a positive integer, not {value!r}")

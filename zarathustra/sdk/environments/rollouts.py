@@ -1,0 +1,141 @@
+"""Plays a few random steps in an environment, to measure its cost and to compare two ways of building it."""
+
+import time
+import tracemalloc
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from copy import deepcopy
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.scoring.owner_code.messages import CPU_SECONDS
+from zarathustra.sdk.continuous.own_code import OwnFile
+
+STEPS: Final = 64
+MAX_COUNT: Final = 32
+# These hold for a round in which every episode lasts to its limit. An operator's CPU may be slower than this one.
+USUAL_SECONDS: Final = 0.5
+MAX_SECONDS: Final = CPU_SECONDS / 2
+MAX_BYTES: Final = 128 * 2**20  # half of a round's memory
+CALL_SECONDS: Final = 1e-4  # the evaluator's own share of a call to the model
+
+
+@dataclass(frozen=True)
+class Cost:
+    """The CPU time and the memory of one episode that lasts for all its `steps`."""
+
+    steps: int
+    seconds: float
+    bytes: int
+
+    def estimate_round_seconds(self, count: int) -> float:
+        return count * self.seconds + self.steps * CALL_SECONDS
+
+    def choose_count(self, wanted: int | None) -> int:
+        """Return the episodes of a round. Raises Invalid if a policy that prolongs them all would not fit."""
+        count = wanted or MAX_COUNT
+        while not wanted and count > 1 and (count * self.seconds > USUAL_SECONDS or not self._fits(count)):
+            count //= 2
+        if not self._fits(count):
+            remedy = "Lower the `count` or the `max_steps`" if count > 1 else "Lower the `max_steps`"
+            raise Invalid(
+                Reason.TOO_EXPENSIVE,
+                f"a round of {count:,} × {self.steps:,} steps needs about {self.estimate_round_seconds(count):.1f} CPU "
+                f"seconds and {count * self.bytes / 2**20:.0f} MiB, but only {MAX_SECONDS:g} seconds and "
+                f"{MAX_BYTES // 2**20} MiB are safe on every operator. {remedy} of `episodes`",
+            )
+        return count
+
+    def _fits(self, count: int) -> bool:
+        return self.estimate_round_seconds(count) <= MAX_SECONDS and count * self.bytes <= MAX_BYTES
+
+
+def require_same_environment(file: OwnFile, build: Callable[[], Any], steps: int) -> None:
+    """Raise Invalid unless the file's `make_env` behaves like the owner's environment, within this time limit."""
+    from gymnasium.utils.env_checker import data_equivalence
+
+    def play_new(make: Callable[[], Any]) -> tuple[Any, ...]:
+        with closing(make()) as env:
+            return _play(env, min(steps - 1, STEPS))
+
+    own, again = (file.run_seeded(bytes(16), lambda _names, _rng: play_new(build)) for _ in range(2))
+    copied = file.run_seeded(bytes(16), lambda names, _rng: play_new(names["make_env"]))
+    if data_equivalence(own, again) and not data_equivalence(own, copied):
+        raise Invalid(
+            Reason.BAD_ARGUMENT,
+            "the environment behaves differently when it is built from its source alone. Your program probably changes "
+            "an object or a class after defining it: make that change inside the function that you pass as `env`",
+        )
+
+
+def check_memory_of_episodes(file: OwnFile) -> list[str]:
+    """Warn if the wrappers carry something from one episode to the next, as home-made normalization does."""
+    from gymnasium.utils.env_checker import data_equivalence
+
+    def is_repeatable(select: Callable[[Any], Any]) -> bool:
+        with closing(file.run_seeded(bytes(16), lambda names, _rng: names["make_env"]())) as env:
+            first, second = (file.run_seeded(bytes(16), lambda *_: _play(select(env), STEPS // 4)) for _ in range(2))
+        return bool(data_equivalence(first, second))
+
+    if is_repeatable(lambda env: env) or not is_repeatable(lambda env: env.unwrapped):
+        return []
+    return [
+        "A wrapper of your environment remembers earlier episodes, but every episode of a test starts with a new one. "
+        "If it learns statistics, keep them in the module's buffers, or use VecNormalize."
+    ]
+
+
+def measure_cost(file: OwnFile, steps: int) -> Cost:
+    """Measure the file's environment, after an earlier run has imported its modules."""
+
+    def measure(names: Mapping[str, Any], _rng: np.random.Generator) -> Cost:
+        started = time.thread_time()
+        with closing(names["make_env"]()) as env:
+            env.reset(seed=0)
+            start_seconds = time.thread_time() - started
+            step_seconds = np.mean([_time_step(env) for _ in range(STEPS)])
+        return Cost(steps, float(start_seconds + steps * step_seconds), _measure_bytes(names["make_env"]))
+
+    cost: Cost = file.run_seeded(bytes(16), measure)
+    return cost
+
+
+def _time_step(env: Any) -> float:
+    action, started = env.action_space.sample(), time.thread_time()
+    _, _, terminated, truncated, _ = env.step(action)
+    seconds = time.thread_time() - started
+    if terminated or truncated:
+        env.reset()
+    return seconds
+
+
+def _measure_bytes(make: Callable[[], Any]) -> int:
+    was_tracing = tracemalloc.is_tracing()
+    tracemalloc.start()
+    try:
+        before, _ = tracemalloc.get_traced_memory()
+        with closing(make()) as env:
+            observation, _ = env.reset(seed=0)
+            held = tracemalloc.get_traced_memory()[0] - before
+    finally:
+        if not was_tracing:
+            tracemalloc.stop()
+    parts = observation.values() if isinstance(observation, dict) else [observation]
+    # A call has 64-bit numbers, in the batch, in its message and in a copy between them.
+    return held + 3 * 8 * sum(np.size(part) for part in parts if not isinstance(part, tuple | dict))
+
+
+def _play(env: Any, steps: int) -> tuple[Any, ...]:
+    """Return the observations and rewards of seeded random actions."""
+    env.action_space.seed(0)
+    history = [deepcopy(env.reset(seed=0)[0])]
+    for step in range(steps):
+        observation, reward, terminated, truncated, _ = env.step(env.action_space.sample())
+        history.append((deepcopy(observation), float(reward), bool(terminated or truncated)))
+        if terminated or truncated:
+            env.reset(seed=step + 1)
+    return tuple(history)

@@ -14,7 +14,7 @@ from stable_baselines3.common.vec_env import DummyVecEnv, VecNormalize
 
 from zarathustra import Episodes
 from zarathustra.converters.modules.policies import Policy
-from zarathustra.files.weights import is_sb3_model
+from zarathustra.files.sb3 import is_sb3_model
 from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.sdk.environments.evaluator import write_test
 from zarathustra.sdk.environments.factory import build_environment

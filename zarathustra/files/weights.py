@@ -95,11 +95,6 @@ def encode_model(model: Model) -> bytes:
         raise Invalid(Reason.BAD_SHAPE, f"found a {found}, expected {wanted}", cause=error) from error
 
 
-def is_sb3_model(model: object) -> bool:
-    """Return whether this is an algorithm of Stable-Baselines3, such as PPO, without importing that library."""
-    return hasattr(type(model), "get_vec_normalize_env")
-
-
 def encode_weights(model: Model | bytes, architecture: Architecture, base: bytes = b"") -> bytes:
     """Return a module, a state dict or a checkpoint as the weights file of a fixed architecture. Raises Invalid.
 

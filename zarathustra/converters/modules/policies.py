@@ -19,8 +19,8 @@ from zarathustra.converters.modules.vec_envs import (
 )
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.sb3 import NORMALIZER
 
-NORMALIZER: Final = "vec_normalize"  # the layer that a `Policy` adds to the state dict
 STATISTICS: Final = ("mean", "var", "count")
 OWN_EVALUATOR: Final = "Write your own evaluate(model, rng), and pass it with a torch module and `packages=[]`"
 RECURRENT: Final = f"the policy is recurrent, but `env` carries no state from one step to the next. {OWN_EVALUATOR}"

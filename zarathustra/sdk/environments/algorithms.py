@@ -14,6 +14,7 @@ from zarathustra.converters.modules.policies import can_sample
 from zarathustra.converters.modules.vec_envs import find_vec_normalize
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.files.sb3 import SOURCE_HEADER
 from zarathustra.sdk.continuous.model_source import find_source
 from zarathustra.sdk.environments.factory import build_environment
 
@@ -74,7 +75,7 @@ def describe_model(model: Any, call: object) -> str:
         arguments.append(f"policy_kwargs={_write_setting(settings)}")
     version = import_module("stable_baselines3").__version__
     return (
-        f"# The project's model is from Stable-Baselines3 {version}. With make_env from evaluator.py, it is:\n"
+        f"{SOURCE_HEADER} {version}. With make_env from evaluator.py, it is:\n"
         f"# {type(model).__name__}({', '.join(arguments)})\n\n{find_source(model.policy, call)}"
     )
 

@@ -12,7 +12,7 @@ from zarathustra.converters.modules.policies import Policy, read_trained_policy
 from zarathustra.converters.modules.vec_envs import check_wrappers
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.weights import is_sb3_model
+from zarathustra.files.sb3 import is_sb3_model
 from zarathustra.sdk.continuous.creation import create_project
 from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.packing.installed import importing_beside

@@ -18,6 +18,23 @@ CALL_WARNING: Final = (
     "inputs, use that, because it may normalize them. The owner can also have chosen another method than `forward`."
 )
 
+SB3_CODE: Final = """\
+from safetensors.torch import load_file
+
+model.policy.load_state_dict(load_file(f"{folder}/model.safetensors"))"""
+SB3_NORMALIZED_CODE: Final = """\
+from safetensors.torch import load_file
+
+state, env = load_file(f"{folder}/model.safetensors"), model.get_vec_normalize_env()
+env.clip_obs, env.epsilon = state.pop("vec_normalize.clip").item(), state.pop("vec_normalize.epsilon").item()
+for key in env.norm_obs_keys or [""]:
+    running, suffix = (env.obs_rms[key], f"_{key}") if key else (env.obs_rms, "")
+    for name in ("mean", "var", "count"):
+        setattr(running, name, state.pop(f"vec_normalize.{name}{suffix}").double().numpy())
+env.training = False
+model.policy.load_state_dict(state)"""
+SB3_NOTE: Final = "`model` must be a Stable-Baselines3 model like the owner's, with a VecNormalize if that has one."
+
 # `PeftModel.from_pretrained` would skip tensors that it does not expect, and would keep the base's own weights.
 ADAPTER_CODE: Final = """\
 import peft

@@ -22,6 +22,7 @@ from zarathustra.files.adapters import (
     to_saved_name,
 )
 from zarathustra.files.saved_folders import ADAPTER_FILE, explain_unusable_folder, read_layout
+from zarathustra.files.sb3 import NORMALIZER, SOURCE_HEADER
 from zarathustra.formats.metadata import ADAPTER_CONFIG, LINKED_FILES, MODEL_SOURCE
 from zarathustra.formats.module_state import ATTRIBUTE, CALL_NOTE, BatchType, StateTensor
 from zarathustra.formats.parameters import iter_fixed_state, parse_model, parse_trained
@@ -35,6 +36,7 @@ from zarathustra.telemetry.user_warnings import warn_user
 
 PROMPT_ENCODER: Final = "prompt_encoder."
 PEFT_PREFIX: Final = "base_model.model."
+SB3_LIBRARY: Final = "stable-baselines3"
 
 State = Mapping[StateTensor, np.ndarray]
 
@@ -69,7 +71,8 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         model = replace(model, note=model.note + usage.CALL_WARNING)
     if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:
         model = _add_attributes(model, attributes)
-    model = replace(model, code=f"{model.code}\nmodel.eval()")
+    if model.library != SB3_LIBRARY:  # whose `predict` does this itself
+        model = replace(model, code=f"{model.code}\nmodel.eval()")
     # Anybody can rebuild a model of the Hub, and a graph that ends in the owner's loss cannot predict.
     ends_in_loss = artefacts.spec.is_competition and artefacts.spec.measure.is_own_loss
     return model if model.base_model or ends_in_loss else _add_onnx(model, artefacts)
@@ -152,6 +155,10 @@ def _convert_module(artefacts: Artefacts, state: State) -> ModelFiles:
     files = {"model.safetensors": _encode(_by_name(state))}
     if config := artefacts.attachments.get(ADAPTER_CONFIG):
         files[ADAPTER_CONFIG] = config
+    if artefacts.attachments.get(MODEL_SOURCE, b"").startswith(SOURCE_HEADER.encode()):
+        is_normalized = any(tensor.name.startswith(f"{NORMALIZER}.") for tensor in state)
+        code = usage.SB3_NORMALIZED_CODE if is_normalized else usage.SB3_CODE
+        return ModelFiles(files, library=SB3_LIBRARY, code=code, note=usage.SB3_NOTE)
     return ModelFiles(files, library="pytorch", code=usage.STATE_DICT_CODE, note=usage.STATE_DICT_NOTE)
 
 

@@ -12,7 +12,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.files.arrays import decode_arrays
 from zarathustra.files.reading import WHOLE_MODELS, describe_content, read_file
-from zarathustra.files.weights import encode_model, encode_weights, is_sb3_model
+from zarathustra.files.sb3 import is_sb3_model
+from zarathustra.files.weights import encode_model, encode_weights
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage

@@ -19,7 +19,8 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.continuous.trial import get_round_key
-from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.hub_export.weights import convert_champion
+from zarathustra.sdk.projects.folder import load_artefacts, write_folder
 from zarathustra.sdk.submissions import converting
 from zarathustra.telemetry.user_warnings import print_warnings
 
@@ -104,6 +105,20 @@ def test_statistics_go_from_the_owner_to_a_contributor_to_operators_and_the_buye
     (tmp_path / "champion.safetensors").write_bytes(weights)
     buyer = zarathustra.load_champion(kit.build_model("A2C", make, normalize={}, seed=2), tmp_path)
     assert_operators_agree(kit, normalized, weights, buyer, make)
+
+
+@pytest.mark.parametrize(("project", "options"), [("normalized", {"normalize": {}}), ("plain", {})])
+def test_export_loads_without_zarathustra(kit, make, request, tmp_path, project, options):
+    folder = request.getfixturevalue(project)
+    exported, model = convert_champion(load_artefacts(folder)), kit.build_model("PPO", make, seed=4, **options)
+    write_folder(tmp_path, exported.files)
+    exec(exported.code, {"model": model, "folder": tmp_path})  # noqa: S102
+    champion = kit.Policy(zarathustra.load_champion(kit.build_model("PPO", make, **options), folder))
+    torch.testing.assert_close(kit.Policy(model).state_dict(), champion.state_dict())
+
+    names, observations = {"folder": tmp_path}, torch.randn(5, 3)
+    exec(exported.onnx_code, names)  # noqa: S102
+    assert names["model"](observations) == pytest.approx(champion(observations).detach().numpy(), abs=1e-5)
 
 
 def test_generic_training_leaves_the_statistics_alone(normalized):

@@ -7,6 +7,7 @@ the data, which are then removed again.
 import copy
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from os import PathLike
 from typing import Any, Final
 
 import numpy as np
@@ -91,8 +92,7 @@ class Collator:
         return arrays
 
     def _keeps(self, name: str, values: Any) -> bool:
-        is_texts = isinstance(values, list | tuple) and is_text(values)
-        return name == self.group or not (name in self.dropped or values is None or is_texts)
+        return name == self.group or not (name in self.dropped or _has_only_text(values))
 
     def call(self, rows: Sequence[Any]) -> Mapping[str, Any]:
         """Return the function's result by the names of its columns. It gets copies, since some change rows in place."""
@@ -114,6 +114,17 @@ class Collator:
 def list_rows(longest: Longest) -> list[Any]:
     """Return each of the longest rows once."""
     return list({id(row): row for _, row in longest.values()}.values())
+
+
+def _has_only_text(value: Any) -> bool:
+    """Return whether an item of a batch is text or nothing: one string for the whole batch, or any nest of them."""
+    if isinstance(value, np.ndarray):
+        return value.dtype.kind in "OSU" and _has_only_text(value.tolist())
+    if isinstance(value, Mapping):
+        return all(map(_has_only_text, value.values()))
+    if isinstance(value, list | tuple):
+        return is_text(value) or all(map(_has_only_text, value))  # `is_text` allows for empty cells, such as NaN
+    return value is None or isinstance(value, str | bytes | PathLike)
 
 
 def _avoid_single_row(rows: Sequence[Any]) -> Sequence[Any]:

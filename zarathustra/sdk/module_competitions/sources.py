@@ -166,9 +166,8 @@ def _list_withheld(columns: Mapping[str, Any], module_options: ModuleOptions, op
 
 def _find_parameters(module_options: ModuleOptions, columns: Mapping[str, Any]) -> set[str]:
     """Return the columns that are parameters of `call`, or of the module's `forward` if `call` may pass them on."""
-    module: Any = (
-        module_options.module.module if isinstance(module_options.module, nn.DataParallel) else module_options.module
-    )
+    given = module_options.module
+    module: Any = given.module if isinstance(given, nn.DataParallel) else given
     module = getattr(module, COMPILED, module)
     parameters = inspect.signature(apply_call(module, module_options.call).forward).parameters
     taken = columns.keys() & parameters.keys()

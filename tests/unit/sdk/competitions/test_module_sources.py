@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from itertools import cycle
+from pathlib import Path
 from types import SimpleNamespace
 
 import numpy as np
@@ -11,7 +12,14 @@ from PIL import Image
 from safetensors.numpy import load
 from torch import nn
 from torch.nn.utils.rnn import pack_sequence, pad_sequence
-from torch.utils.data import DataLoader, RandomSampler, SubsetRandomSampler, TensorDataset, WeightedRandomSampler
+from torch.utils.data import (
+    DataLoader,
+    RandomSampler,
+    SubsetRandomSampler,
+    TensorDataset,
+    WeightedRandomSampler,
+    default_collate,
+)
 
 from tests.kit.module_competitions import Classifier, build_rows, create
 from zarathustra.core.errors import Invalid
@@ -105,6 +113,23 @@ def test_rows_keep_their_order_and_are_padded_to_the_longest_of_all_parts(collat
     assert build_texts(140, 0) == TRAIN
 
 
+@pytest.mark.parametrize(
+    "describe",
+    [
+        lambda rows: "text",  # as sentence-transformers names a batch's modality or data set
+        lambda rows: np.array([f"{len(rows)} rows"] * len(rows)),
+        lambda rows: [Path("a.wav")] * len(rows),
+        lambda rows: default_collate([["a", "b"]] * len(rows)),
+        lambda rows: default_collate([{"name": "a"}] * len(rows)),
+        lambda rows: [{"name": "a", "speaker": None}] * len(rows),
+    ],
+)
+def test_text_beside_the_tensors_is_left_out(describe):
+    train, *_ = read(TRAIN, TEST[-3:], lambda rows: to_dict(rows) | {"about": describe(rows)})
+    np.testing.assert_equal(train.arrays, {"x": pad_to_longest(TRAIN), "target": [label for _, label in TRAIN]})
+    assert "about" in train.skipped
+
+
 def test_longest_row_is_found_even_if_only_the_function_can_measure_it():
     def tokenize(rows):
         return pad([[len(word) for word in text.split()] for _, text in rows]), torch.tensor([0] * len(rows))
@@ -157,6 +182,7 @@ def test_loader_without_a_fixed_set_of_rows_is_refused(settings, message):
         (lambda x, label: (x - x.float().mean(), label), "depend on the rest of its batch"),
         (lambda x, label: (x + x.roll(1, 0), label), "depend on the rest of its batch"),
         (lambda x, label: (pack_sequence(list(x)), label), "one padded tensor"),
+        (lambda x, label: ({"name": "a", "ids": x}, x, label), "one padded tensor|each row once"),
         (lambda x, label: x, "returns a Tensor"),
         (lambda x, label: x.missing, "collate function fails.*missing"),
     ],

@@ -55,7 +55,7 @@ def main() -> None:
     arguments = parser.parse_args()
 
     train, validation, test = load_splits()
-    draft = zarathustra.create_competition(
+    draft = zarathustra.create_module_competition(
         arguments.folder,
         train,
         validation=validation,

@@ -40,13 +40,14 @@ EXTENDED_IMPORTS: Final = EXACT_IMPORTS.union(
     _STANDARD, (f"numpy.{name}" for name in _NUMPY), ["scipy"], (f"scipy.{name}" for name in _SCIPY)
 )
 GOAL_IMPORTS: Final = EXTENDED_IMPORTS | {"random"}  # with `evaluator/7`
+# `xml` is missing, because its parser crashes without the kernel's random bytes.
 _FOR_PACKAGES: Final = (
     "argparse", "ast", "atexit", "binascii", "builtins", "calendar", "codecs", "colorsys", "configparser",
     "contextvars", "copyreg", "csv", "datetime", "difflib", "errno", "fnmatch", "gc", "glob", "gzip", "html",
     "importlib", "importlib.abc", "importlib.machinery", "importlib.metadata", "importlib.resources", "importlib.util",
     "inspect", "io", "keyword", "os", "os.path", "pathlib", "pickle", "pkgutil", "platform", "posixpath", "queue",
     "reprlib", "shlex", "sys", "threading", "time", "timeit", "token", "tokenize", "tomllib", "traceback", "weakref",
-    "xml", "xml.etree", "xml.etree.ElementTree", "zipfile", "zlib",
+    "zipfile", "zlib",
     *(["annotationlib"] if sys.version_info >= (3, 14) else []),  # libraries import it only where it exists
 )  # fmt: skip
 # With `evaluator/10`, whose imports are checked when they run. The sandbox still has no files, threads or entropy.

@@ -191,7 +191,9 @@ class SandboxedProcess:
         await self._process.wait()
 
 
-async def start_sandboxed(module: str, environment: Mapping[str, str]) -> tuple[SandboxedProcess, bytes]:
+async def start_sandboxed(
+    module: str, environment: Mapping[str, str], interpreter: str = sys.executable
+) -> tuple[SandboxedProcess, bytes]:
     """Start a sandboxed process as `python -m MODULE <socket fd> <parent pid>`. Return it and its greeting.
 
     `environment` is the process's entire environment (not even PATH is inherited) and must contain no secrets. The
@@ -211,7 +213,7 @@ async def start_sandboxed(module: str, environment: Mapping[str, str]) -> tuple[
     ours, theirs = socket.socketpair()
     with theirs:
         process = await asyncio.create_subprocess_exec(
-            sys.executable, "-B", "-s", "-m", module, str(theirs.fileno()), str(os.getpid()),
+            interpreter, "-B", "-s", "-m", module, str(theirs.fileno()), str(os.getpid()),
             env=environment,
             cwd=PACKAGE_ROOT,
             stdin=DEVNULL,

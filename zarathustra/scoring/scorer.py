@@ -2,6 +2,7 @@
 
 import asyncio
 import signal
+import sys
 import time
 import weakref
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -138,6 +139,7 @@ class Scorer:
         pinned_program: Program = PINNED_WORKER,
         takes_large: bool = True,
         code_environment: Mapping[str, str] = ENVIRONMENT,
+        code_interpreter: str = sys.executable,
     ) -> None:
         self._score_seconds = score_seconds
         self._takes_large = takes_large
@@ -145,7 +147,9 @@ class Scorer:
         self._pinned_worker = Worker(pinned_program)
         self._engines = BoundedDict[bytes, EngineSpec](MAX_KNOWN_ARCHITECTURES)
         self._runners = {  # each starts its zygote on first use
-            (solvers, packages): create_runner(has_solvers=solvers, has_packages=packages, environment=code_environment)
+            (solvers, packages): create_runner(
+                has_solvers=solvers, has_packages=packages, environment=code_environment, interpreter=code_interpreter
+            )
             for solvers, packages in product((False, True), repeat=2)
         }
         self.engine = ""  # the engine name reported by the worker of the last job

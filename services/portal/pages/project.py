@@ -36,6 +36,7 @@ from zarathustra.core.rewards import compute_min_reward
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata_changes import TERMS_STAY
 from zarathustra.formats.source_checks import check_encoding
+from zarathustra.formats.versions import has_packages
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.starter_kit.first_submission import choose_extras
 
@@ -84,6 +85,7 @@ async def find_overview(denylist: DenylistFile, connection: AsyncConnection, ask
         "cap_warnings": await read_contributor_warnings(connection, project),
         "standard_error": await queries.read_baseline_error(connection, project.project_id),
         "sources": sources,
+        "has_packages": has_packages(sources.get("evaluator.py", "").encode()),
         "source_warnings": [warning for name, text in sources.items() for warning in check_encoding(name, text)],
         "predecessors": predecessors,
         "successors": [] if project.competition else await list_successors(connection, project),

@@ -2,6 +2,7 @@
 
 import asyncio
 import platform
+import sys
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
@@ -48,7 +49,9 @@ class OwnerCode:
         module: str = ZYGOTE_MODULE,
         round_seconds: float = ROUND_SECONDS,
         environment: Mapping[str, str] = ENVIRONMENT,
+        interpreter: str = sys.executable,
     ) -> None:
+        self._interpreter = interpreter
         self._module = module
         self._environment = environment
         self._round_seconds = round_seconds
@@ -66,7 +69,7 @@ class OwnerCode:
         if self._zygote is not None and not self._zygote.is_usable:
             await self.stop()
         if self._zygote is None:
-            self._zygote, _ = await start_sandboxed(self._module, self._environment)
+            self._zygote, _ = await start_sandboxed(self._module, self._environment, self._interpreter)
         return self._zygote
 
     async def stop(self) -> None:
@@ -168,8 +171,8 @@ class OwnerCode:
 class PackedCode(OwnerCode):
     """Runs evaluators in the format `evaluator/10`. A sandboxed child compiles their packages once for all rounds."""
 
-    def __init__(self, *, module: str = ZYGOTE_MODULE, environment: Mapping[str, str] = ENVIRONMENT) -> None:
-        super().__init__(module=module, environment={**environment, WITH_PACKAGES: "1"})
+    def __init__(self, *, module: str, environment: Mapping[str, str], interpreter: str) -> None:
+        super().__init__(module=module, environment={**environment, WITH_PACKAGES: "1"}, interpreter=interpreter)
         self._data = self._compiled = b""  # of the last job
 
     async def run_round(
@@ -192,10 +195,18 @@ class PackedCode(OwnerCode):
         return b"".join(messages)
 
 
-def create_runner(*, has_solvers: bool, has_packages: bool, environment: Mapping[str, str] = ENVIRONMENT) -> OwnerCode:
+def create_runner(
+    *,
+    has_solvers: bool,
+    has_packages: bool,
+    environment: Mapping[str, str] = ENVIRONMENT,
+    interpreter: str = sys.executable,
+) -> OwnerCode:
     """Return a sandboxed runner whose zygote loads what this kind of evaluator may import."""
     runner = PackedCode if has_packages else OwnerCode
-    return runner(module=SOLVER_MODULE if has_solvers else ZYGOTE_MODULE, environment=environment)
+    return runner(
+        module=SOLVER_MODULE if has_solvers else ZYGOTE_MODULE, environment=environment, interpreter=interpreter
+    )
 
 
 def compute_round_seconds(calls: int, base_seconds: float = ROUND_SECONDS) -> float:

@@ -24,9 +24,16 @@ MAX_CALLING_SECONDS: Final = 600  # operators give a model 900 seconds in all
 
 
 def plan_scoring(
-    trial: TorchTrial, architecture: Architecture, objective: Objective, declared: Mapping[str, float]
+    trial: TorchTrial,
+    architecture: Architecture,
+    objective: Objective,
+    declared: Mapping[str, float],
+    longest_round_seconds: float = 0.0,
 ) -> limits.Plan:
-    """Derive the scale, the rounds and the budget of calls. Raises Invalid if the goal or a setting is unsuitable."""
+    """Derive the scale, the rounds and the budget of calls. Raises Invalid if the goal or a setting is unsuitable.
+
+    `longest_round_seconds` is the time of a perfect model's round, if that is known.
+    """
     if unused := sorted(declared.keys() & {"LEVEL", "DIFFERENCE_RANGE"}):
         why = f"{unused[0]} tunes a significance test, which a project with a goal does not use: remove or rename it"
         raise Invalid(Reason.BAD_SETTING, why)
@@ -38,7 +45,10 @@ def plan_scoring(
         why = f"CALLS is {calls:,}, but must be from {needed:,}, which your module needs, to {MOST_CALLS:,}"
         raise Invalid(Reason.BAD_SETTING, f"{why}: change, remove or rename it")
     may_need_more = "CALLS" not in declared and objective.limit is None
-    effort = _choose_effort(architecture, Effort(samples, ROUNDS, times=calls), trial, may_need_more=may_need_more)
+    round_seconds = max(longest_round_seconds, min(trial_round.seconds for trial_round in trial.rounds))
+    effort = _choose_effort(
+        architecture, Effort(samples, ROUNDS, times=calls), trial, round_seconds, may_need_more=may_need_more
+    )
 
     scale, warnings = choose_scale(trial.baseline, objective, get_batching(effort.rounds).size)
     if may_need_more and effort.times < limits.SPARE_CALLS * needed:
@@ -58,7 +68,9 @@ def plan_scoring(
     return limits.Plan(scale, settings, effort, warnings, spare_calls=effort.times - needed)
 
 
-def _choose_effort(architecture: Architecture, effort: Effort, trial: TorchTrial, *, may_need_more: bool) -> Effort:
+def _choose_effort(
+    architecture: Architecture, effort: Effort, trial: TorchTrial, round_seconds: float, *, may_need_more: bool
+) -> Effort:
     """Spend the operators' budget first on 32 rounds, then on spare calls, and then on 128 rounds if they are small."""
     if not limits.fits_budget(architecture, effort):
         effort = replace(effort, rounds=MIN_ROUNDS)
@@ -67,6 +79,6 @@ def _choose_effort(architecture: Architecture, effort: Effort, trial: TorchTrial
         effort = replace(effort, times=limits.count_spare_calls(architecture, effort, at_least=at_least))
     longest = replace(effort, rounds=MAX_ROUNDS)
     is_small = trial.baseline.samples < SMALL_ROUND
-    is_fast = min(trial_round.seconds for trial_round in trial.rounds) < limits.SLOW_ROUND_SECONDS
+    is_fast = round_seconds < limits.SLOW_ROUND_SECONDS
     has_time = MAX_ROUNDS * effort.times * CALL_SECONDS <= MAX_CALLING_SECONDS
     return longest if is_small and is_fast and has_time and limits.fits_budget(architecture, longest) else effort

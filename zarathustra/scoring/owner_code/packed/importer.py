@@ -101,9 +101,9 @@ class PackedImporter(Loader):
         if level or fromlist == []:
             return builtins.__import__(name, globals, locals, fromlist, level)
         top_module = name.partition(".")[0]
-        if self._is_stub(name):
+        if stub := self._find_stub(name):
             is_bound_module_real = not fromlist and self._is_visible(top_module)  # as in `import logging.handlers`
-            return self._import(top_module) if is_bound_module_real else create_stub(name)
+            return self._import(top_module) if is_bound_module_real else create_stub(stub)
         if not self._is_visible(name):
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
         module = builtins.__import__(name, globals, locals, fromlist)
@@ -120,10 +120,11 @@ class PackedImporter(Loader):
         top_module = name.partition(".")[0]
         return top_module in self._top_modules or top_module in _WHOLE_LIBRARIES or name in _PROVIDED
 
-    def _is_stub(self, name: str) -> bool:
+    def _find_stub(self, name: str) -> str:
+        """Return the stub that a module is or belongs to, or ""."""
         while name and name not in self._stubs:
             name = name.rpartition(".")[0]
-        return bool(name)
+        return name
 
 
 def _copy_module(module: ModuleType, **replaced: object) -> ModuleType:

@@ -24,9 +24,9 @@ from zarathustra.scoring.owner_code.packed.importer import PackedImporter, compi
 _ENCODINGS: Final = ("cp437", "cp1252", "utf_8_sig", "utf_16", "utf_16_be", "utf_16_le")
 # The allowed modules import these inside their functions, on one version of Python or another.
 _LAZY_IMPORTS: Final = (
-    *(f"encodings.{name}" for name in _ENCODINGS), "_colorize", "_compat_pickle", "_elementtree", "_strptime",
+    *(f"encodings.{name}" for name in _ENCODINGS), "_colorize", "_compat_pickle", "_strptime",
     "email.parser", "importlib.metadata._adapters", "importlib.resources._adapters", "linecache",
-    "numpy.core.multiarray", "numpy.core.numeric", "pyexpat", "shutil", "tempfile", "xml.etree.ElementPath",
+    "numpy.core.multiarray", "numpy.core.numeric", "shutil", "tempfile",
 )  # fmt: skip
 
 

@@ -4,6 +4,7 @@ A library that the code can do without stays at home. The runs happen in a child
 """
 
 from dataclasses import replace
+from typing import Final
 
 from zarathustra.converters.modules import ConvertedModule
 from zarathustra.core.errors import Invalid
@@ -16,6 +17,13 @@ from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
 from zarathustra.sdk.continuous.packing.selection import Selection
 from zarathustra.sdk.continuous.trial import explain_failure
 from zarathustra.sdk.evaluation.unsandboxed import score_unsandboxed
+
+# Contributors run `generate` in the sandbox too, and it may import more than `evaluate` does.
+ALSO_GENERATE: Final = b"""
+def evaluate(model, rng, *data, _evaluate=evaluate):
+    generate(_np.random.default_rng(0), 2, *data)
+    return _evaluate(model, rng, *data)
+"""
 
 
 async def pack_imports(prepared: PreparedEvaluator, selection: Selection, model: ConvertedModule) -> PreparedEvaluator:
@@ -36,7 +44,8 @@ async def _add_missing_modules(
     has_scipy = selection.needs_scipy
     while selection.needs_scipy == has_scipy:
         packed = _attach(prepared, selection, [])
-        files = model.architecture, packed.source, model.weights
+        source = packed.source + ALSO_GENERATE if prepared.sample else packed.source
+        files = model.architecture, source, model.weights
         job = ScoringJob(*files, rounds=MIN_ROUNDS, seed=prepared.trial.seed, data=packed.data, base=model.base)
         try:
             await score_unsandboxed(job, code)

@@ -60,8 +60,7 @@ class Selection:
 
     def explain_stub(self, module: str) -> str:
         """Return why an evaluator that uses this stub cannot be published."""
-        name = next(name for name in self._stubs if f"{module}.".startswith(f"{name}."))
-        return f"the test needs {name}, {self._stubs[name]}"
+        return f"the test needs {module}, {self._stubs[module]}"
 
     def validate_syntax(self, paths: Iterable[str]) -> None:
         """Raise Invalid if one of these files needs a later Python than the oldest that operators use."""

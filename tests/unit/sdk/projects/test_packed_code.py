@@ -1,0 +1,50 @@
+"""What owners and contributors are told about the code in an `evaluator/10`."""
+
+from pathlib import Path
+
+import pluggy
+
+from tests.kit.scoring.packed_projects import packed_data
+from zarathustra.formats.packages.contents import Library, Manifest, read_packages
+from zarathustra.sdk.projects.packed_code import check_packages, check_pulled_code, unpack, write_brief_section
+
+INSTALLED = {"pluggy/__init__.py": Path(pluggy.__file__).read_bytes()}
+
+
+def pack(files, version=pluggy.__version__, licence="MIT"):
+    return read_packages(packed_data(files, Manifest([Library("pluggy", version, licence, ["pluggy"])])))
+
+
+def test_library_is_compared_with_an_installed_copy_of_its_version():
+    assert check_pulled_code(pack(INSTALLED)) == []
+    assert "| the same |" in write_brief_section(pack(INSTALLED))
+
+    changed = INSTALLED | {"pluggy/_hooks.py": "edited", "pluggy/added.py": ""}
+    (warning,) = check_pulled_code(pack(changed))
+    assert warning.endswith("differs from your installed one in pluggy/_hooks.py, pluggy/added.py.")
+    assert "**differs**" in write_brief_section(pack(changed))
+    assert "not compared" in write_brief_section(pack(changed, version="0.0.1"))
+
+
+def test_encoding_that_can_hide_code_gets_a_warning():
+    (warning,) = check_pulled_code(pack({"lab.py": "# coding: utf-7\n"}))
+    assert "lab.py declares the encoding utf-7" in warning
+
+
+def test_owners_files_are_unpacked_apart_from_libraries_and_edits_are_kept(tmp_path):
+    packages = pack(INSTALLED | {"lab/env.py": "published"})
+    assert unpack(packages, tmp_path) == [tmp_path / "packed-code"]
+    assert [path.name for path in (tmp_path / "packed-code/libraries").iterdir()] == ["pluggy"]
+
+    (tmp_path / "packed-code/owner/lab/env.py").write_text("edited")
+    assert unpack(packages, tmp_path) == []
+    assert (tmp_path / "packed-code/owner/lab/env.py").read_text() == "edited"
+
+
+def test_owner_is_warned_of_copyleft_and_of_secrets_in_their_own_text_files():
+    secret = 'api_key = "hunter22"'
+    files = {"pluggy/a.py": secret, "lab/a.npy": b"\0" + secret.encode(), "lab/a.ini": secret.encode("utf-16")}
+    first, second = check_packages(pack(files, licence="GPL-3.0-or-later"))
+    assert "lab/a.ini may have a key" in first
+    assert "pluggy under a copyleft licence" in second
+    assert check_packages(pack({})) == []

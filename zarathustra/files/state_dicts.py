@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import PARAMETERS, encode_arrays, to_array
+from zarathustra.files.sb3 import NORMALIZER
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.module_state import COUNTER, NAME, StateTensor
 from zarathustra.formats.parameters import iter_fixed_state
@@ -19,6 +20,7 @@ MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state 
 ROUNDING: Final = 1e-5  # a computed buffer, such as a table of sines, differs between machines in its last bits
 OTHER_CLASS: Final = "Use the owner's class with the owner's arguments, or the module from `zarathustra.load_module`"
 MERGED: Final = "It has no adapter, as after `merge_and_unload`. Use the peft model with its adapter unmerged"
+WITHOUT_STATISTICS: Final = "Pass the Stable-Baselines3 model itself, with its VecNormalize, and not only its policy"
 TORCH_TABLES: Final = ("_parameters", "_buffers", "_modules", "_flat_weights")
 
 
@@ -82,6 +84,8 @@ def find_prefix(names: Collection[str], weights: tuple[StateTensor, ...]) -> str
         first, *others = min(missing.values(), key=len)
         more = f" and {len(others)} more" if others else ""
         remedy = MERGED if _lacks_adapter(first, names) else OTHER_CLASS
+        if first.startswith(f"{NORMALIZER}."):
+            remedy = WITHOUT_STATISTICS
         raise Invalid(Reason.BAD_SHAPE, f"the model lacks the project's weight `{first}`{more}. {remedy}")
     if complete[0] and len(complete) > 1:
         places = ", ".join(repr(prefix.rstrip(".")) for prefix in complete)

@@ -45,13 +45,15 @@ def evaluate(model, rng):
     envs = [make_env() for _ in range(EPISODES)]
     space, returns = envs[0].action_space, [0.0] * EPISODES
     running = {{number: env.reset(seed=seed + number)[0] for number, env in enumerate(envs)}}
-    while running:
+    for _ in range(CALLS):
         actions = choose_actions(model, list(running.values()), space, rng)
         for number, action in zip(list(running), actions):
             running[number], reward, terminated, truncated, _ = envs[number].step(action)
             returns[number] += float(reward)
             if terminated or truncated:
                 del running[number]
+        if not running:
+            break
     return np.array(returns)
 '''
 
@@ -95,7 +97,7 @@ def write_test(
         choice="\n    ".join(choice),
     )
     summary = f"{name}; a round has {count:,} {'episode' if count == 1 else 'episodes'} of up to {steps:,} steps"
-    warnings += rollouts.check_memory_of_episodes(factory_file)
+    warnings += [*cost.check_margin(count), *rollouts.check_memory_of_episodes(factory_file)]
     return EnvironmentTest(OwnFile(PATH, source), summary, cost.estimate_round_seconds(count), warnings)
 
 

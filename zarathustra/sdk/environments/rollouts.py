@@ -19,7 +19,7 @@ STEPS: Final = 64
 MAX_COUNT: Final = 32
 # These hold for a round in which every episode lasts to its limit. An operator's CPU may be slower than this one.
 USUAL_SECONDS: Final = 0.5
-MAX_SECONDS: Final = CPU_SECONDS / 2
+SAFE_SECONDS: Final = CPU_SECONDS / 2
 MAX_BYTES: Final = 128 * 2**20  # half of a round's memory
 CALL_SECONDS: Final = 1e-4  # the evaluator's own share of a call to the model
 
@@ -38,20 +38,24 @@ class Cost:
     def choose_count(self, wanted: int | None) -> int:
         """Return the episodes of a round. Raises Invalid if a policy that prolongs them all would not fit."""
         count = wanted or MAX_COUNT
-        while not wanted and count > 1 and (count * self.seconds > USUAL_SECONDS or not self._fits(count)):
+        while not wanted and count > 1 and (count * self.seconds > USUAL_SECONDS or count * self.bytes > MAX_BYTES):
             count //= 2
-        if not self._fits(count):
-            remedy = "Lower the `count` or the `max_steps`" if count > 1 else "Lower the `max_steps`"
-            raise Invalid(
-                Reason.TOO_EXPENSIVE,
-                f"a round of {count:,} × {self.steps:,} steps needs about {self.estimate_round_seconds(count):.1f} CPU "
-                f"seconds and {count * self.bytes / 2**20:.0f} MiB, but only {MAX_SECONDS:g} seconds and "
-                f"{MAX_BYTES // 2**20} MiB are safe on every operator. {remedy} of `episodes`",
-            )
+        if self.estimate_round_seconds(count) > CPU_SECONDS or count * self.bytes > MAX_BYTES:
+            raise Invalid(Reason.TOO_EXPENSIVE, f"a {self._describe(count)}")
         return count
 
-    def _fits(self, count: int) -> bool:
-        return self.estimate_round_seconds(count) <= MAX_SECONDS and count * self.bytes <= MAX_BYTES
+    def check_margin(self, count: int) -> list[str]:
+        """Warn of a round that fits on this machine, but perhaps not on an operator's."""
+        is_safe = self.estimate_round_seconds(count) <= SAFE_SECONDS
+        return [] if is_safe else [f"A slower operator may give no verdict, because a {self._describe(count)}."]
+
+    def _describe(self, count: int) -> str:
+        settings = "`count` or the `max_steps`" if count > 1 else "`max_steps`"
+        return (
+            f"round of {count:,} × {self.steps:,} steps needs about {self.estimate_round_seconds(count):.1f} of its "
+            f"{CPU_SECONDS} CPU seconds, and {count * self.bytes / 2**20:.0f} of the {MAX_BYTES // 2**20} MiB for its "
+            f"environments. Lower the {settings} of `episodes`"
+        )
 
 
 def require_same_environment(file: OwnFile, build: Callable[[], Any], steps: int) -> None:

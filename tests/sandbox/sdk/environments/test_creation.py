@@ -132,6 +132,11 @@ def test_policy_of_a_plain_project_keeps_its_names(kit, make, plain, convert):
     assert convert(plain, model.policy.state_dict()) == convert(plain, model)
 
 
+def test_policy_without_its_statistics_is_refused(owner, normalized, convert):
+    with pytest.raises(Invalid, match="with its VecNormalize"):
+        convert(normalized, owner.policy.state_dict())
+
+
 def test_other_activation_gets_a_warning(kit, make, plain, convert):
     model = kit.build_model("PPO", make, policy_kwargs={"activation_fn": torch.nn.ReLU}).learn(32)
     assert "other outputs" in convert(plain, model)[1][0]

@@ -167,7 +167,8 @@ def test_round_fits_even_if_every_episode_lasts_to_its_limit():
     assert Cost(steps=500, seconds=0.005, bytes=10**4).choose_count(None) == 32
     assert Cost(steps=500, seconds=0.1, bytes=10**4).choose_count(None) == 4
     assert Cost(steps=500, seconds=0.005, bytes=50 * 2**20).choose_count(None) == 2
-    for seconds, count in ((0.1, 32), (3, None)):
+    assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(1)[0]
+    for seconds, count in ((0.2, 32), (6, None)):
         with pytest.raises(Invalid, match="max_steps"):
             Cost(steps=500, seconds=seconds, bytes=0).choose_count(count)
 

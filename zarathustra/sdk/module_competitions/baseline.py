@@ -43,7 +43,7 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
     """Return the competition's files. Raises Invalid unless torch and the operators' engine agree on the score."""
     pipeline, options, evaluator = job.pipeline, job.options, job.build_evaluator(rows)
     division = divide_rows(pipeline, rows, evaluator, options, ordered=job.module_options.ordered, outputs=job.width)
-    about_loss = _check_loss(job, division.hidden)
+    about_loss = _check_loss(job, rows)
     fit = fit_to_budget(converted.architecture, evaluator, division, options)
     fit, counting = _settle_labels(job, fit, division.leaderboard)
     training, test_set = _encode(pipeline, fit.public), _encode(pipeline, fit.hidden)
@@ -120,10 +120,12 @@ def _measure_muting(job: Job, spec: ProjectSpec, hidden: Arrays, outputs: Array 
     return gain, {"absent classes": f"never predicting them gains {shown}, which is added to the margin"}
 
 
-def _check_loss(job: Job, hidden: Arrays) -> list[str]:
+def _check_loss(job: Job, rows: Rows) -> list[str]:
     if job.pipeline.loss is None:
         return []
-    warnings = scoring.check_loss(job.pipeline, hidden, is_higher_better=bool(job.module_options.higher_is_better))
+    # The check swaps the predictions of neighbouring rows, which resemble each other in the owner's order.
+    shuffled = select_rows(rows.test, rows.chosen.positions)
+    warnings = scoring.check_loss(job.pipeline, shuffled, is_higher_better=bool(job.module_options.higher_is_better))
     if warnings and job.module_options.higher_is_better is None:  # the probe could not confirm the default
         warnings.append(f"You stated no direction, so the lowest value wins: {CHOOSE_DIRECTION}.")
     return warnings

@@ -103,7 +103,9 @@ async def _create_for_environment(
         ):  # its advice is about an evaluator that the owner has not written
             raise Invalid(error.reason, FIXED_EPISODES) from error
         raise
-    return replace(draft, notes={"env": test.summary, **draft.notes}, warnings=[*test.warnings, *draft.warnings])
+    notes = {"env": test.summary, **draft.notes}
+    notes.pop("divergence", None)  # it offers a setting of the evaluator
+    return replace(draft, notes=notes, warnings=[*test.warnings, *draft.warnings])
 
 
 def _validate_arguments(module: Any, task: EnvironmentTask, options: ContinuousOptions) -> None:

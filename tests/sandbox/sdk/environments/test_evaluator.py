@@ -56,7 +56,7 @@ def test_sampled_actions_have_the_library_distribution(kit, algorithm, actions):
     observations = np.ones((20_000, 3), np.float32)
     choose, rng = test.file.execute()["choose_actions"], np.random.default_rng(0)
     found = choose(kit.TorchModel(module), list(observations), model.action_space, rng)
-    expected = model.predict(observations)[0]
+    expected = model.predict(observations)[0].astype(float)
     assert found.mean(0) == pytest.approx(expected.mean(0), abs=0.06 * expected.std())
     assert found.std(0) == pytest.approx(expected.std(0), abs=0.06 * expected.std())
     assert kit.play(test, module).tolist() == kit.play(test, module).tolist()

@@ -13,8 +13,13 @@ TAG_0_8 = "0.8.0.dev0"  # of its image
 
 
 def extract_release_0_8(folder: Path) -> Path:
-    """Extract all of the last release that deploys contracts 0.6.0, with this checkout's kernels and programs."""
-    extract_release(LAST_UNCAPPED, folder, ".")
+    """Extract all of the last release that deploys contracts 0.6.0."""
+    return extract_runnable_release(LAST_UNCAPPED, folder)
+
+
+def extract_runnable_release(commit: str, folder: Path) -> Path:
+    """Extract all of a release, with this checkout's kernels and programs."""
+    extract_release(commit, folder, ".")
     for built in (".cache", "zarathustra/scoring/float32/lib"):
         (folder / built).symlink_to(ROOT / built)
     return folder

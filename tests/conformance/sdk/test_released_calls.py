@@ -1,0 +1,88 @@
+"""Ordinary calls return what they did in the last release, so that its users' scripts keep working."""
+
+import json
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+
+import pytest
+
+from tests.kit.paths import ROOT
+from tests.kit.recorded_calls import RECORD, find_differences, run_calls
+from tests.kit.released_code import LAST_RELEASE
+
+RELEASED = json.loads(RECORD.read_text())
+
+
+@dataclass(frozen=True)
+class Change:
+    """An intended difference: each of these calls differs in a fact that matches one of these patterns."""
+
+    why: str  # the changelog needs an entry too
+    calls: tuple[str, ...]
+    facts: tuple[str, ...]
+
+    def covers(self, fact: str) -> bool:
+        return any(fnmatchcase(fact, pattern) for pattern in self.facts)
+
+
+EXCEPTIONS: dict[str, Change] = {
+    "order of test rows": Change(
+        "Shuffled windows gave hidden targets away, so other rows are hidden now. `ordered=False` keeps the old split.",
+        calls=(
+            "module_with_class_names",
+            "module_with_id2label",
+            "module_with_id2label_and_numbered_classes",
+            "module_for_a_regression_on_network_0_8",
+            "module_with_tags_on_network_0_9",
+            "module_with_a_small_mask",
+            "module_with_a_small_mask_on_network_0_9",
+            "module_with_ignored_tokens",
+            "module_without_a_hidden_class_on_network_0_10",
+            "module_with_the_owners_loss",
+        ),
+        facts=("split", "scores.your model", "terms.margin"),
+    ),
+    "f1 on an older network": Change(
+        "Release 0.10.0 wrote a format that the network lacks. The format and predictions are those of 0.9.0 again.",
+        calls=("module_with_a_small_mask_on_network_0_9",),
+        facts=("formats.evaluator", "predict.shape", "predict.first values"),
+    ),
+    "margin for an absent class": Change(
+        "Never predicting that class won the prize. The margin now covers that gain, and is too large for a guarantee.",
+        calls=("module_without_a_hidden_class_on_network_0_10",),
+        facts=("terms.margin", "terms.guaranteed"),
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def results():
+    return run_calls(ROOT)
+
+
+@pytest.mark.parametrize("call", RELEASED["calls"])
+def test_call_returns_what_it_did_in_the_last_release(call, results):
+    differences = find_differences(RELEASED["calls"][call], results[call])
+    changes = {name: change for name, change in EXCEPTIONS.items() if call in change.calls}
+
+    intended = {fact for fact in differences for change in changes.values() if change.covers(fact)}
+    assert {fact: text for fact, text in differences.items() if fact not in intended} == {}
+    needless = [name for name, change in changes.items() if not any(map(change.covers, differences))]
+    assert needless == []
+
+
+def test_record_has_every_call_and_is_of_the_last_release(results):
+    """If this fails, run `python -m tests.golden.make_released_calls`."""
+    assert (RELEASED["release"], list(RELEASED["calls"])) == (LAST_RELEASE, list(results))
+    assert {call for change in EXCEPTIONS.values() for call in change.calls} <= results.keys()
+
+
+def test_changed_and_lost_facts_differ_but_new_and_rounded_ones_do_not():
+    released = {"score": 0.5, "values": [1, 0], "labels": ["1"], "shape": [3, 8], "format": "evaluator/4", "file": True}
+    rounded = released | {"score": 0.50001, "new": True}
+    changed = {"score": 0.51, "values": [1.0, 0.0], "labels": ["spam"], "shape": [3, 8, 8], "format": "evaluator/9"}
+
+    assert find_differences(released, rounded) == {}
+    assert find_differences(released, changed).keys() == released.keys()
+    assert find_differences(released, {"refused": "BAD_DATA"}) == {"failure": "BAD_DATA"}
+    assert find_differences({"refused": "BAD_DATA"}, released).keys() == {"refused"}

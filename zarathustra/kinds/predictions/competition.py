@@ -67,7 +67,12 @@ from zarathustra.kinds.predictions.lookup import (
 from zarathustra.kinds.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.kinds.predictions.solution import PUBLIC, Solution, read_solution
 from zarathustra.kinds.predictions.table_split import TableSplit, split_table
-from zarathustra.kinds.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
+from zarathustra.kinds.predictions.targets import (
+    allow_other_class,
+    encode_labels,
+    list_predictable_classes,
+    warn_about_tag_metric,
+)
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.store.unixfs import compute_cid
 
@@ -193,7 +198,7 @@ def _lay_out(files: Mapping[str, Path], options: Options, split: TableSplit | No
     if test is not None and len(board):
         warnings += warn_about_shared_groups(test, training, labels, hidden=hidden, board=board)
     test_set = _encode_rows(setup, labels, extras, hidden, listed)
-    warnings += warn_about_absent_classes(chosen, test_set, setup.target.classes)
+    warnings += warn_about_absent_classes(chosen, test_set, list_predictable_classes(setup.target, training))
     return _Layout(
         solution=solution,
         setup=allow_other_class(setup, chosen),

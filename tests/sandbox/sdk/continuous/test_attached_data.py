@@ -51,7 +51,7 @@ def test_creation_and_publishing_warn_of_memorizing(tmp_path):
     draft = create(tmp_path, build_zero(), DOUBLED, data={"number": np.float32([3])})
 
     for warnings in (draft.warnings, load_project(tmp_path / "project").warnings):
-        assert any("memorize" in warning and "create_competition" in warning for warning in warnings)
+        assert any("memorize" in warning and "create_module_competition" in warning for warning in warnings)
 
 
 def test_size_error_names_the_stored_type_of_integers(tmp_path):

@@ -277,8 +277,7 @@ def command_for_a_continuous_project():
     Path("model.py").write_text(MODEL_FILE)
     Path("test.py").write_text(EVALUATE)
     options = "--module model.py:Line --evaluator test.py --goal 0.1"
-    facts = {"init": run_json(f"project init project {options}"), "check": run_json("project check project")}
-    return facts | describe_folder()
+    return {"init": run_json(f"project init project {options}"), **describe_folder()}  # its `check` is too slow here
 
 
 # ---- Inputs

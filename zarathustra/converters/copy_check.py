@@ -79,8 +79,10 @@ def check_copy(module: nn.Module, run: Run) -> list[str]:
             return []
         if _describe_difference(observe, module, expected) is not None:
             return [NOT_COMPARED.format("the module returns different outputs for the same input")]
-    why = f"the module must be copied to be converted, but its copy {symptom}. {_explain(module, copied)}"
-    raise Invalid(Reason.BAD_ARGUMENT, why)
+        with preserving_state(module):
+            module.eval()  # like the copy
+            cause = _explain(module, copied)
+    raise Invalid(Reason.BAD_ARGUMENT, f"the module must be copied to be converted, but its copy {symptom}. {cause}")
 
 
 def _copy_twice(module: nn.Module) -> nn.Module:

@@ -94,13 +94,13 @@ class DropsLog(Scaled):
 @pytest.mark.parametrize(
     ("kind", "cause"),
     [
-        (ClearsScale, r"returns .* where .* `0.scale`.* `ClearsScale.__getstate__`"),
+        (ClearsScale, r"returns .* where .* changes `0.scale`\. The likely cause is `ClearsScale.__getstate__`:"),
         (DeletesScale, r"fails where the module works.* `0.scale`.* `DeletesScale.__getstate__`"),
         (ClearsScaleInEvaluation, r"`0.scale`.* `ClearsScaleInEvaluation.__getstate__`"),
         (ResetsScale, r"`0.scale`.* `ResetsScale.__setstate__`"),
         (StartsAgain, r"`0.linear.weight`.* `StartsAgain.__deepcopy__`"),
         (ClipsRareValues, r"`0.clipper.limit`.* `Clipper.__reduce__`"),
-        (LooksItselfUp, "a table outside the module"),
+        (LooksItselfUp, r"returns [-\d.]+\. Look for .* a table outside the module"),
     ],
 )
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])

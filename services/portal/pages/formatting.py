@@ -36,7 +36,7 @@ TEST_DATA: Final = {
     DataSource.PUBLIC: "public test rows",
     DataSource.GATE: "test data from a gate",
     DataSource.HIDDEN: "hidden test set",
-    DataSource.UNKNOWN: "test data unknown",
+    DataSource.UNKNOWN: "tested by the owner's code",
 }
 PHASES: Final = {
     Phase.NONE.name: "not opened yet",
@@ -155,8 +155,9 @@ def describe_test_data(project: Project) -> str:
             )
         case DataSource.UNKNOWN:
             return (
-                "Unknown: the owner's Python code decides how it uses data.safetensors. Contributors can download and "
-                "memorize that file, so read the evaluator before you trust a score."
+                "Made by the owner's Python code, from a random seed and data.safetensors. That public file may hold "
+                "packages, a vocabulary or data. Contributors can memorize any data, so read the evaluator before you "
+                "trust a score."
             )
 
 

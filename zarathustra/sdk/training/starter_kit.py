@@ -53,7 +53,13 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
-from zarathustra.sdk.projects.packed_code import check_pulled_code, find_packages, unpack, write_brief_section
+from zarathustra.sdk.projects.packed_code import (
+    check_pulled_code,
+    describe_environment,
+    find_packages,
+    unpack,
+    write_brief_section,
+)
 from zarathustra.sdk.projects.pulled_folder import is_pulled, record_pull, update_folder
 from zarathustra.sdk.projects.quotes import fetch_best_offer
 from zarathustra.sdk.projects.scoring import is_in_competition
@@ -153,7 +159,7 @@ async def _pull_files(
     if review.has_collapsed:
         additions.append(COLLAPSED_CHAMPION.format(index=review.fallback))
     if packages:
-        additions.append(write_brief_section(packages))
+        additions += [write_brief_section(packages), describe_environment(artefacts.evaluator)]
     if BRIEF in contents:
         contents[BRIEF] += "".join(additions).encode()
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)

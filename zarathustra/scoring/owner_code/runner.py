@@ -6,6 +6,7 @@ import sys
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
+from typing import Self
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
@@ -58,7 +59,7 @@ class OwnerCode:
         self._zygote: SandboxedProcess | None = None
         self._next: Link | None = None  # the next round's child, which starts up while this round runs
 
-    async def __aenter__(self) -> "OwnerCode":
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -130,7 +130,7 @@ def _list_renamings(node: ast.AST, renamed: Set[str]) -> list[tuple[int, int, st
         case ast.alias(asname=str(name), end_col_offset=int(end)) if name in renamed:
             return [(node.lineno, end - len(name), "OWN_")]
         case ast.Global(names=names, end_lineno=int(line), end_col_offset=int(end)):
-            return [(line, end, f", OWN_{name}") for name in renamed.intersection(names)]
+            return [(line, end, f", OWN_{name}") for name in names if name in renamed]
     return []
 
 

@@ -78,5 +78,6 @@ async def score_unsandboxed(job: ScoringJob, code: OwnerCode | None = None) -> M
         dispatcher.answer(io.BytesIO(b"".join(encode_worker_request(range(1)))).read)
 
     async with AsyncExitStack() as stack:
-        code = code or await stack.enter_async_context(TrustedCode(has_solvers=declared.has_solvers))
+        if code is None:
+            code = await stack.enter_async_context(TrustedCode(has_solvers=declared.has_solvers))
         return await code.score(job, declared, call_model, is_bit_exact=True, reset_budget=reset_budget)

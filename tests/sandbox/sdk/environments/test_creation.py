@@ -235,6 +235,7 @@ class Aim(gymnasium.Env):
 }
 
 
+@pytest.mark.slow
 def test_command_takes_a_saved_model_its_statistics_and_a_package(kit, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)

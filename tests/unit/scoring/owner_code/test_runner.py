@@ -12,8 +12,8 @@ from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.sandbox.frames import encode_greeting
 from zarathustra.sandbox.process import Link
 from zarathustra.scoring.jobs import ScoringJob, encode_error_response
-from zarathustra.scoring.owner_code.messages import Kind, RoundJob
 from zarathustra.scoring.owner_code.conversation import Conversation, clean_detail
+from zarathustra.scoring.owner_code.messages import Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import build_round_job
 
 JOB = RoundJob(bytes(16), 256, None, b"")

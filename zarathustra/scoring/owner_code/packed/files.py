@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import IO, Any, Final
 
-from numpy.lib import _datasource  # type: ignore[attr-defined]
+from numpy.lib import _datasource
 
 from zarathustra.formats.packages.archive import Member
 from zarathustra.formats.packages.names import list_folders
@@ -37,7 +37,7 @@ class PackedFiles:
         vars(builtins)["open"] = vars(io)["open"] = self.open
         vars(os).update(stat=self.stat, lstat=self.stat, listdir=self.listdir, scandir=self.scandir)
         vars(os).update(access=self.access, getcwd=lambda: ROOT)
-        _datasource.open = self._open_for_numpy
+        vars(_datasource)["open"] = self._open_for_numpy
         if hasattr(globber := vars(glob).get("_StringGlobber"), "lstat"):  # Python 3.13 keeps the original functions
             globber.lstat, globber.scandir = staticmethod(self.stat), staticmethod(self.scandir)  # type: ignore[union-attr]
 

@@ -1,6 +1,7 @@
 """Copies a user's torch module and reads its outputs. Needs torch, but not ONNX."""
 
 import copy
+import traceback
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, Final
@@ -16,6 +17,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
 SHARED_ELEMENTS: Final = 2**16  # smaller tensors are not worth sharing
+COPIES_ARE_COPIED: Final = "That method must also work on a copy, so drop an attribute with `state.pop(name, None)`"
 
 
 def copy_module(module: nn.Module) -> nn.Module:
@@ -28,8 +30,10 @@ def copy_module(module: nn.Module) -> nn.Module:
         restore_attributes(copies)
         rebind_functions(module, copies)
     except Exception as error:  # the user's attributes may raise anything
-        why = f"the module cannot be copied: {summarize(error)}. Delete the attributes that `forward` does not need"
-        raise Invalid(Reason.BAD_ARGUMENT, why) from error
+        advice = "Delete the attributes that `forward` does not need"
+        if any(frame.f_code.co_name == "__getstate__" for frame, _ in traceback.walk_tb(error.__traceback__)):
+            advice = f"Its `__getstate__` raised this {type(error).__name__}. {COPIES_ARE_COPIED}"
+        raise Invalid(Reason.BAD_ARGUMENT, f"the module cannot be copied: {summarize(error)}. {advice}") from error
     return copied
 
 

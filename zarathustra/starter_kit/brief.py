@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final
@@ -312,6 +313,7 @@ class Brief:
     rounds: int = 0
     is_fixed_reward: bool = False
     dataset: DatasetInfo = field(default_factory=DatasetInfo)
+    counted_labels: Sequence[int] = ()  # the only classes or tags that the metric counts, if it has such a list
     cap: str = field(default="", kw_only=True)  # the sentence on the cap of all rewards, if the project has one
     chain_id: int = field(default=0, kw_only=True)
 
@@ -389,6 +391,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         "test data": test_data or "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
         **_describe_dataset(brief.dataset),
+        **_describe_counted_labels(brief.counted_labels),
     }
     if brief.is_class:
         return {**facts, **_describe_best_model(brief), "deadline": _write_deadline(brief)}
@@ -405,6 +408,13 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         terms = {"bond": f"{brief.bond}, {when}", "deadline": _write_deadline(brief)}
         facts |= {**_describe_best_model(brief), **terms}
     return {**facts, f"licence of the winning {brief.entry.licensed}": _quote(brief.licence) or "not stated"}
+
+
+def _describe_counted_labels(labels: Sequence[int]) -> dict[str, str]:
+    numbers = ", ".join(map(str, labels[:MAX_SHOWN_CLASSES]))
+    if len(labels) > MAX_SHOWN_CLASSES:
+        numbers += f", …; `evaluator.json` has all {len(labels):,}"
+    return {"labels that count": f"only the numbers {numbers}, as with scikit-learn's `labels`"} if labels else {}
 
 
 def _describe_dataset(dataset: DatasetInfo) -> dict[str, str]:

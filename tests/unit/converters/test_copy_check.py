@@ -276,3 +276,16 @@ def test_every_kind_of_creation_refuses_a_damaged_copy(creation, tmp_path):
 def test_creation_names_the_cause_if_only_the_copy_fails(creation, tmp_path):
     with pytest.raises(Invalid, match=r"`DeletesScale\.__getstate__`"):
         CREATIONS[creation](DeletesScale(), tmp_path)
+
+
+def test_getstate_that_fails_on_a_copy_is_named():
+    class Cached(nn.Linear):
+        def __getstate__(self):
+            state = vars(self).copy()
+            del state["cache"]
+            return state
+
+    module = Cached(2, 1)
+    module.cache = None
+    with pytest.raises(Invalid, match=r"`__getstate__` raised this KeyError.*state\.pop"):
+        check_copy_on_rows(module, [torch.ones(4, 2)])

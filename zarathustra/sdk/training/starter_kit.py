@@ -1,7 +1,7 @@
 """The starter kit that `project pull` adds to a project's files: a training script, a notebook, a brief and a table."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -246,6 +246,7 @@ async def build_starter_kit(
             released_by=about.released_by,
             host_grades=about.host_grades,
             dataset=about.dataset,
+            counted_labels=_find_counted_labels(spec),
         )
         if project.status is ProjectStatus.BASELINE:  # unlike a submission, an entry need not wait for that score
             obstacle = ""
@@ -255,6 +256,12 @@ async def build_starter_kit(
     elif warning := describe_engine_warning(spec):
         brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
     return {**training, BRIEF: write_brief(brief), **build_data_files(spec, data)}
+
+
+def _find_counted_labels(spec: ProjectSpec) -> Sequence[int]:
+    with suppress(Invalid):
+        return spec.evaluator.goals[0].labels or ()
+    return ()
 
 
 def _build_brief(

@@ -30,6 +30,8 @@ from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.rounds import History, continue_round
 from zarathustra.sdk.module_competitions.served_formats import drop_unserved_format
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
+from zarathustra.sdk.training.starter_kit import _find_counted_labels
+from zarathustra.starter_kit.brief import _describe_counted_labels
 
 FORMATS_OF_0_10 = (*FORMATS_OF_0_9, "evaluator/9")
 CLASS = {"prize": None, "invited": True}
@@ -113,6 +115,7 @@ def test_absent_class_counts_nowhere_and_muting_it_earns_nothing(tmp_path, metri
     assert reference(*read_rows(draft.test_set)) == read_score(draft)
     assert draft.notes["not counted"].startswith("tram, which no hidden row has")
     assert "evaluator/11" in draft.notes["format"]
+    assert "0, 1, 2," in _describe_counted_labels(_find_counted_labels(draft.artefacts.spec))["labels that count"]
     assert 10_000 < measure_muting(draft, 3) < draft.prize.min_gain < measure_muting(draft, 3) + 6_000
     assert (draft.prize.guaranteed, "No part of the prize is guaranteed" in str(draft)) == (0, True)
     assert zarathustra.check_project(tmp_path / "p").warnings == []

@@ -15,6 +15,7 @@ from zarathustra.sdk.continuous.terms import Offer
 from zarathustra.sdk.continuous.trial import TorchTrial
 from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
+from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.projects.definition import Terms
 
 NOISY: Final = 0.1  # the baseline's uncertainty, as a share of the way that the reward pays for
@@ -82,6 +83,8 @@ def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], te
         )
     if measure.goal is None:
         return warnings
+    if trial.values.min() == trial.values.max():
+        warnings.append(SOLVES_NOTHING)
     warnings += check_test_noise(terms, compute_standard_error(scores, terms.rounds))
     try:
         return warnings + check_luck(scores, terms)

@@ -6,6 +6,7 @@ an exception. That also ends the evaluation, so the other rounds cost nothing. H
 
 import re
 from dataclasses import dataclass, replace
+from enum import Enum
 from math import inf
 from typing import Final
 
@@ -27,12 +28,25 @@ def evaluate(model, *others, _evaluate=evaluate):
     def scramble(output):
         return noise.normal(0.5, 2, output.shape).astype(output.dtype) if output.dtype != "bool" else ~output
 
+    def overflow(output):
+        return np.full_like(output, np.inf) if output.dtype.kind == "f" else output
+
+    class conceal:
+        __eq__ = __ne__ = None  # a comparison fails, like any other use
+
+        def __init__(self, output):
+            self.shape, self.ndim, self.dtype = output.shape, output.ndim, output.dtype
+
+        def __len__(self):
+            return self.shape[0]
+
+    def keep(output):
+        return output
+
     def observe(*inputs):
         digests.extend(digest(one) for one in inputs)
         outputs = model(*inputs)
-        if not {is_scrambled}:
-            return outputs
-        return scramble(outputs) if outputs.__class__ is np.ndarray else (*(scramble(one) for one in outputs),)
+        return {change}(outputs) if outputs.__class__ is np.ndarray else (*({change}(one) for one in outputs),)
 
     result = _evaluate(observe, *others)
     losses = np.asarray(result, np.float64)
@@ -41,6 +55,15 @@ def evaluate(model, *others, _evaluate=evaluate):
     return result
 """
 REPORT: Final = re.compile(r"ValueError: inspected (-?\d+) (-?\d+) (-?\d\.\d+e[+-]\d\d)$")
+
+
+class Change(Enum):
+    """What the evaluator gets instead of the model's outputs. Each value names a function of the wrapper."""
+
+    NONE = "keep"
+    NOISE = "scramble"
+    INFINITY = "overflow"
+    ONLY_SHAPE = "conceal"
 
 
 @dataclass(frozen=True)
@@ -53,14 +76,13 @@ class Inspection:
 
 
 async def inspect_round(
-    score: Score, job: ScoringJob, *, below: float = inf, above: float = inf, is_scrambled: bool = False
+    score: Score, job: ScoringJob, *, below: float = inf, above: float = inf, change: Change = Change.NONE
 ) -> Inspection | None:
     """Report the first round with a loss `below` or `above` these limits, which by default is the very first round.
 
-    With `is_scrambled`, the evaluator gets noise instead of the model's outputs. Returns None if there is no such
-    round, or if the evaluation fails.
+    Returns None if there is no such round, or if the evaluation fails.
     """
-    wrapper = WRAPPER.format(below=below, above=above, is_scrambled=is_scrambled).encode()
+    wrapper = WRAPPER.format(below=below, above=above, change=change.value).encode()
     try:
         await score(replace(job, evaluator=job.evaluator + wrapper, skips_failed_rounds=False))
     except (Invalid, Retry) as error:

@@ -26,7 +26,7 @@ from zarathustra.sdk.evaluation.clipping import (
     measure_clipped_share,
 )
 from zarathustra.sdk.evaluation.durability import check_durability
-from zarathustra.sdk.evaluation.inspection import inspect_round
+from zarathustra.sdk.evaluation.inspection import Change, Inspection, inspect_round
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.evaluation.probes import build_probes
 from zarathustra.sdk.projects.definition import Terms
@@ -38,6 +38,10 @@ SAME_SCORE: Final = "every model has the same score, whatever it predicts"
 SAME_DATA: Final = "every seed gives the same test data, so a model that memorizes them would win"
 SAME_INPUTS: Final = (
     "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`."
+)
+SOLVES_NOTHING: Final = (
+    "Your baseline seems to solve nothing, so these checks cannot show that a better model would get a better score. "
+    "Train it a little before you publish. Otherwise, the first and easiest steps also earn much of the reward."
 )
 LOGITS: Final = (
     "A model's final sigmoid or softmax is undone, so your evaluator gets logits. If it expects the model's outputs, "
@@ -57,7 +61,7 @@ async def validate_soundness(
     is_gated = terms.gate != ZERO_ADDRESS  # its tasks run on other data
     if spec.has_python_evaluator:
         await _require_no_negative_losses(score, job, runs, spec)
-        await _require_model_matters(score, job, first)
+        warnings += await _check_model_matters(score, job, first, spec)
         warnings += await check_durability(score, job, list(runs), spec)
         if spec.has_open_architecture and not spec.metadata.has_raw_outputs:
             warnings.append(LOGITS)
@@ -121,21 +125,35 @@ async def _require_no_negative_losses(
         raise Invalid(Reason.BAD_EVALUATOR, f"{why}. {fix}")
 
 
-async def _require_model_matters(score: Score, job: ScoringJob, first: ModelRun) -> None:
-    """Raise Invalid if neither noise as the model's outputs nor other weights change the losses.
+async def _check_model_matters(score: Score, job: ScoringJob, first: ModelRun, spec: ProjectSpec) -> list[str]:
+    """Raise Invalid if neither noise as the model's outputs nor other weights change the losses, or warn if the
+    baseline may just solve nothing.
 
     Other weights alone prove nothing, because all untrained classifiers may predict the same class.
     """
-    plain, noisy = await inspect_round(score, job), await inspect_round(score, job, is_scrambled=True)
+    plain, noisy = await inspect_round(score, job), await inspect_round(score, job, change=Change.NOISE)
     if plain and (noisy is None or noisy.losses != plain.losses):
-        return
+        return []
     for probe in build_probes(job.architecture, job.parameters).values():
         try:
             if (await score(replace(job, parameters=probe))).scores != first.scores:
-                return
+                return []
         except Invalid:
-            return
+            return []
+    if plain and spec.measure.goal is not None and await _decides_by_outputs(score, job, plain):
+        return [SOLVES_NOTHING]
     raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_SCORE}: compute the loss from its outputs, and reward partial progress")
+
+
+async def _decides_by_outputs(score: Score, job: ScoringJob, plain: Inspection) -> bool:
+    """Return whether an evaluator compares or ranks the model's outputs, as a test of exact answers does.
+
+    A constant one either needs no more than their shape, or cancels them, which turns infinity into NaN.
+    """
+    unread = await inspect_round(score, job, change=Change.ONLY_SHAPE)
+    if unread and unread.losses == plain.losses:
+        return False
+    return await inspect_round(score, job, change=Change.INFINITY) is not None
 
 
 def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> list[str]:

@@ -7,11 +7,17 @@ from dataclasses import replace
 import pytest
 
 from devnet.example import load_artefacts
+from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
 from tests.kit.simnet.projects import TERMS
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.measures import Measure, apply_goal
+from zarathustra.formats.score_scale import ScoreScale
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.scoring.evaluation import build_jobs
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation import preflight
 from zarathustra.sdk.evaluation.clipping import describe_clipping
+from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING, _check_model_matters
 
 HEAD = "import numpy as np\nSAMPLES = 256\n{range}\ndef evaluate(model, rng):\n    x = {x}\n    y = model(x)[:, 0]\n"
 DRAWN, FIXED = (f"{source}.uniform(-2, 2, (SAMPLES, 1))" for source in ("rng", "np.random.default_rng(7)"))
@@ -85,3 +91,29 @@ async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):
     low, high = await describe_clipping(score, job, await score(job), files.spec)
     assert "energy is -1.600, but operators clip it at -1.5" in low
     assert high.startswith("25% of your model's losses")
+
+
+@pytest.mark.parametrize(
+    ("loss", "is_constant"),
+    [
+        ("1.0 * (model(x) != x + 100)", False),
+        ("np.minimum(abs(model(x) - 100), 1)", False),
+        ("1 + 0 * model(x)", True),
+        ("np.ones(len(model(x)))", True),
+    ],
+)
+async def test_baseline_that_solves_nothing_is_told_from_a_constant_test(score, loss, is_constant):
+    job, _ = build_jobs(goal_request(goal_evaluator(f"loss = {loss}")))
+    spec = ProjectSpec(architecture=job.architecture, evaluator=job.evaluator, preprocessing=b"")
+    checking = _check_model_matters(score, job, await score(job), spec)
+    if is_constant:
+        with pytest.raises(Invalid, match="whatever it predicts"):
+            await checking
+    else:
+        assert await checking == [SOLVES_NOTHING]
+
+
+def test_score_of_zero_is_shown_as_zero():
+    measure = apply_goal(Measure("own code", "own", "", None, 8), ScoreScale("accuracy", 1.0, -10.0, 0.9))
+    assert measure.to_value(measure.to_score(0)) == 0
+    assert measure.to_value(measure.to_score(0) + 1) > 0

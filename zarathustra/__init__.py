@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.projects.updates import Update
     from zarathustra.sdk.publishing.check_report import CheckReport
     from zarathustra.sdk.submissions.progress import Progress
-    from zarathustra.sdk.training.module_folder import generate_data, load_champion, load_module
+    from zarathustra.sdk.training.module_folder import generate_data, generate_tasks, load_champion, load_module
     from zarathustra.sdk.training.module_rows import ModuleRows
     from zarathustra.sdk.training.open_folder import OpenFolder
 
@@ -109,6 +109,7 @@ __all__ = [
     "from_adapted",
     "from_torch",
     "generate_data",
+    "generate_tasks",
     "join",
     "load_champion",
     "load_module",
@@ -162,6 +163,7 @@ _MODULES: Final = {
     "from_adapted": "zarathustra.legacy.torch_converter.convert",
     "from_torch": "zarathustra.legacy.torch_converter.convert",
     "generate_data": "zarathustra.sdk.training.module_folder",
+    "generate_tasks": "zarathustra.sdk.training.module_folder",
     "join": "zarathustra.sdk.api.account",
     "load_champion": "zarathustra.sdk.training.module_folder",
     "load_module": "zarathustra.sdk.training.module_folder",

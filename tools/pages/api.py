@@ -29,7 +29,8 @@ TOPICS: Final = {
     "Creating a project": "create_continuous Episodes ContinuousDraft "
     "create_module_competition create_competition Draft Estimate check_project CheckReport encode_data_set",
     "Classes": "join Invitation Grade",
-    "Training": "load_module load_champion generate_data ModuleRows OpenFolder encode_model Trial Measure",
+    "Training": "load_module load_champion generate_data generate_tasks ModuleRows OpenFolder encode_model "
+    "Trial Measure",
     "PyTorch models with a fixed architecture": ("from_torch from_adapted to_torch build_module save_parameters"),
     "Results": "Competition Phase Position Stage Leaderboards EntryList ListedEntry Progress Reward Step Outcome "
     "format_ether",

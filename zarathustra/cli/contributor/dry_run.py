@@ -23,6 +23,7 @@ from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.competitions.score_values import add_values
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
+from zarathustra.sdk.evaluation.text_samples import label_samples
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE
 
@@ -65,6 +66,7 @@ def dry_run(
         "is_promoted": trial.is_promoted,
         "miss": trial.miss,
         **vars(trial),
+        "examples": [example._asdict() for example in trial.examples],
         **steps.document,
     }
     scores = {"champion_score": trial.champion_score, "challenger_score": trial.challenger_score}
@@ -108,6 +110,7 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
         **({"why": trial.miss} if trial.miss else {}),
         "chance": f"about {trial.promotion_chance:.0%} to be promoted, based on {trial.drawings * trial.rounds} rounds",
         **_describe_reward(trial, token),
+        **label_samples(trial.examples),
         **({"warning": " ".join(trial.warnings)} if trial.warnings else {}),
     }
 

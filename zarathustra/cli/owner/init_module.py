@@ -30,7 +30,7 @@ Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that i
 
 MODULE_OPTIONS: Final = (
     *("module", "evaluator", "weights", "goal", "higher_is_better", "best", "reward", "duration"),
-    *("packages", "call", "env", *ENVIRONMENT_OPTIONS),
+    *("packages", "max_new_tokens", "call", "env", *ENVIRONMENT_OPTIONS),
 )
 SHARED_OPTIONS: Final = ("metric", "licence", "after")
 TEST_OPTIONS: Final = (
@@ -75,6 +75,13 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "published, and so are the pure-Python libraries that the test needs. For only those, pass ''.",
         ),
         environment_options,
+        click.option(
+            "--max-new-tokens",
+            type=click.IntRange(1),
+            metavar="COUNT",
+            help="With --module and --tokenizer: the longest completion of a language model, which is then scored on "
+            "the answers that it writes. --evaluator defines tasks(rng, n).",
+        ),
         click.option(
             "--weights",
             type=PathType(exists=True, path_type=Path),
@@ -208,6 +215,8 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
     with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
         from zarathustra.sdk.continuous.model_source import load_function
         from zarathustra.sdk.environments.creation import EnvironmentTask, create_from_model  # needs torch
+        from zarathustra.sdk.text.creation import TextTask, create_text_project
+        from zarathustra.sdk.text.tokenizer import load_tokenizer
 
         env = find_environment(given["env"]) if "env" in given else None
         model, source = _load_model(given, env)
@@ -222,6 +231,9 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
             settings["call"] = load_function(given["module"], given["call"])
             source = f"{source}# Its `call` is {' '.join(given['call'].split())}\n"
         options = ContinuousOptions(**settings, source=source, progress=show_progress)
+        if "tokenizer" in given:
+            task = TextTask(given["evaluator"], load_tokenizer(given["tokenizer"]), given.get("max_new_tokens"))
+            return asyncio.run(create_text_project(folder, model, task, options, network))
         return asyncio.run(create_from_model(folder, model, None, test, options, network))
 
 

@@ -12,7 +12,7 @@ from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.module_state import BatchType
 from zarathustra.scoring.metrics import Outputs
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
-from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, OUTPUT_PREFIX
+from zarathustra.scoring.owner_code.messages import CALL_PREFIX, MAX_MESSAGE_BYTES, OUTPUT_PREFIX
 
 MAX_INTEGER = 2.0**62
 
@@ -48,6 +48,12 @@ class ModelCallHandler:
         outputs = self._compute(samples, is_noisy).values() if count else [np.empty(0)] * len(self._returns)
         shaped = [_restore(output, count, returned) for output, returned in zip(outputs, self._returns, strict=True)]
         return encode_arrays(OUTPUT_PREFIX, shaped)
+
+    def call(self, *inputs: Array) -> list[Array]:
+        """Answer a call from this process, with outputs that may be written to."""
+        arrays = [values.astype(np.float64) if values.dtype.kind == "f" else values for values in inputs]
+        answer = self.answer(encode_arrays(CALL_PREFIX + b"\0", arrays))
+        return [output.copy() for output in parse_arrays(answer, 1)]
 
     def _read_samples(self, arrays: list[Array]) -> Samples:
         """Validate the arrays and key them by the architecture's input ids, in order. Raises Invalid(BAD_SHAPE)."""

@@ -37,6 +37,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     after: int | None = None,
     network: Zarathustra | None = None,
     packages: Sequence[str] | None = None,
+    tokenizer: Any = None,
+    max_new_tokens: int | None = None,
 ) -> ContinuousDraft:
     """Write a project that pays for better weights of your torch module, as `project init --module` does.
 
@@ -79,6 +81,9 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         network: The network that the project must suit. By default that of the profile in use, if there is one.
         packages: Let the evaluator import pure-Python libraries, and your own modules of these names. They are
             published with the project. An empty list packs only libraries. This needs a `goal`.
+        tokenizer: The tokenizer of a causal language model, which is then scored on the answers that it writes. The
+            file `evaluator` defines `tasks(rng, n)` instead, and may define a function `reward` as TRL takes it.
+        max_new_tokens: With `tokenizer`: the length of the longest completion.
 
     Returns:
         The module's two scores, the derived terms, and any warnings.
@@ -92,11 +97,16 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         print(zarathustra.create_continuous("pole", ppo, env="CartPole-v1", goal=490, best=500))
     """
     from zarathustra.sdk.environments.creation import EnvironmentTask, create_from_model  # needs torch
+    from zarathustra.sdk.text.creation import TextTask, create_text_project
 
     if (env is None) == (evaluator is None):
         raise Invalid(Reason.BAD_ARGUMENT, "pass either the path of an `evaluator` or an `env`")
     if env is None and episodes is not None:
         raise Invalid(Reason.BAD_ARGUMENT, "`episodes` needs an `env`")
+    if tokenizer is None and max_new_tokens is not None:
+        raise Invalid(Reason.BAD_ARGUMENT, "`max_new_tokens` needs a `tokenizer`")
+    if tokenizer is not None and (env is not None or example is not None):
+        raise Invalid(Reason.BAD_ARGUMENT, "`tokenizer` takes neither an `env` nor an `example`")
     test = EnvironmentTask(env, episodes or Episodes()) if evaluator is None else Path(evaluator)
     options = ContinuousOptions(
         goal=goal,
@@ -113,4 +123,7 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         licence=licence,
         packages=packages,
     )
+    if tokenizer is not None and isinstance(test, Path):
+        task = TextTask(test, tokenizer, max_new_tokens)
+        return run_sync(create_text_project(Path(folder), module, task, options, *find_network(network)))
     return run_sync(create_from_model(Path(folder), module, example, test, options, *find_network(network)))

@@ -31,6 +31,7 @@ class ContinuousOptions:
     packages: Sequence[str] | None = None
     longest_round_seconds: float = 0.0  # if a better model can make a round last longer than the baseline's
     source: str | None = None
+    fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the converted `Architecture`
     progress: Callable[[str], None] = lambda _step: None
 
 

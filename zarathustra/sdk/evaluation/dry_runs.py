@@ -1,5 +1,6 @@
 """Dry runs: the operators' own code scores a model against the champion on this machine, before anything is paid."""
 
+import asyncio
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Sequence
@@ -31,7 +32,8 @@ from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_ar
 from zarathustra.formats.parameters import compute_parameters_limit
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.tensor_file import read_metadata
-from zarathustra.formats.versions import find_level, has_goal
+from zarathustra.formats.text_tasks import has_text_tasks
+from zarathustra.formats.versions import find_level, has_goal, has_packages
 from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
@@ -40,6 +42,7 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.clipping import describe_clipping
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
+from zarathustra.sdk.evaluation.text_samples import TextSample, label_samples, sample_completions
 from zarathustra.sdk.evaluation.unsandboxed import NEEDS_TRUST, NOT_SANDBOXED, has_sandbox, score_unsandboxed
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, simulate_verdicts
 from zarathustra.sdk.network.client import Reader
@@ -104,6 +107,7 @@ class Trial:
         warnings: Sentences on a lost bond, clipped losses, the cap, a noisy test, a missing sandbox, or missing funds.
         next_step: In a project with a goal, a sentence on what the next halving or step from the champion earns.
         cap_loss: The expected share of the reward, from 0 to 1, that the cap takes because its progress is paid for.
+        examples: In a text project, a few new prompts with the owner's answers and your model's completions.
     """
 
     outcome: Outcome
@@ -126,6 +130,7 @@ class Trial:
     warnings: tuple[str, ...] = ()
     next_step: str = ""
     cap_loss: float = 0.0
+    examples: tuple[TextSample, ...] = ()
 
     def __repr__(self) -> str:
         warning = {"warning": " ".join(self.warnings)} if self.warnings else {}
@@ -145,7 +150,7 @@ class Trial:
             rows["ranking"] = str(self.late_place)
         if self.drawings:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
-        return format_rows(rows | warning)
+        return format_rows(rows | label_samples(self.examples) | warning)
 
     @property
     def miss(self) -> str:
@@ -232,7 +237,14 @@ async def _try_against_champion(
         champions = [round_score for champion, _ in pairs for round_score in champion.scores]
         noise = check_test_noise(project.params, compute_standard_error(sample, trial.rounds))
         warnings = (*warnings, *(check_rare_failures(champions, sample) or noise))
-    return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED, warnings=warnings)
+    is_text = has_text_tasks(request.evaluator)
+    if is_text and pairs:
+        examples = await asyncio.to_thread(
+            sample_completions, artefacts, request.challenger, is_trusted=not is_sandboxed
+        )
+        trial = replace(trial, examples=examples)
+    has_rows = bool(request.data) and not is_text and not has_packages(request.evaluator)
+    return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if has_rows else ScoredOn.GENERATED, warnings=warnings)
 
 
 def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:

@@ -14,9 +14,8 @@ from zarathustra.formats.parameters import parse_model, parse_trained
 from zarathustra.formats.work import Effort, compute_work
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.owner_code.answers import ModelCallHandler
-from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
+from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.local import LocalEvaluator
-from zarathustra.scoring.owner_code.messages import Kind
 from zarathustra.sdk.projects.definition import Artefacts
 
 MAX_MODEL_BYTES: Final = 4 * 2**20  # each shift loads the model again
@@ -91,8 +90,7 @@ class PerturbedBaseline:
         rows = len(inputs[0])
         self._spend(CALL_WORK + compute_work(self._architecture, Effort(rows, rounds=1)))
         self._largest_call = max(self._largest_call, rows)
-        arrays = [one.astype(np.float64) if one.dtype.kind == "f" else one for one in inputs]
-        return [one.copy() for one in parse_arrays(handler.answer(encode_arrays(bytes([Kind.CALL, 0]), arrays)), 1)]
+        return handler.call(*inputs)
 
     def _spend(self, work: int) -> None:
         self._work_left -= work

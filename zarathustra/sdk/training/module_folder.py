@@ -4,10 +4,11 @@ import re
 import time
 import warnings
 from collections.abc import Sequence
+from contextlib import closing
 from math import inf
 from os import PathLike
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import numpy as np
 from torch import nn
@@ -19,9 +20,11 @@ from zarathustra.files.user_files import read_file
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import SAMPLE
+from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.scoring.equivalent import to_torch
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.local import LocalEvaluator
+from zarathustra.sdk.evaluation.text_samples import fetch_tasks
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PYTHON_EVALUATOR
 from zarathustra.sdk.projects.folder import DATA as DATA_FILE
 from zarathustra.sdk.projects.pulled_folder import restore_champion_records
@@ -97,8 +100,7 @@ def generate_data(
         raise Invalid(Reason.BAD_EVALUATOR, why)
     if n < 1:
         raise Invalid(Reason.BAD_ARGUMENT, "the number of samples must be at least 1")
-    data = _read(folder, DATA_FILE) if Path(folder, DATA_FILE).exists() else b""
-    evaluator = LocalEvaluator(parse_architecture(_read(folder, ARCHITECTURE)), source, data, is_trusted=trust_owner)
+    evaluator = _open_evaluator(folder, source, trust_owner=trust_owner)
     try:
         arrays = _generate(evaluator, n, seconds)
     except Retry as error:
@@ -107,6 +109,36 @@ def generate_data(
         warnings.warn(f"These rows are from {SAMPLE}, and are always the same: {error.message}", stacklevel=2)
         arrays = [one for _, one in sorted(decode_arrays(_read(folder, SAMPLE)).items())]
     return tuple(_cast(one[:n]) for one in arrays)
+
+
+def generate_tasks(folder: str | PathLike[str], n: int, *, trust_owner: bool = False) -> list[dict[str, Any]]:
+    """Return fresh rows of text from the owner's `tasks(rng, n)`, which runs in the sandbox.
+
+    Each row has "prompt", "answer", and the owner's other columns. It repeats the answer as "completion", so the rows
+    suit both TRL's SFTTrainer and its GRPOTrainer.
+
+    Args:
+        folder: A pulled project that was created with a `tokenizer`.
+        n: The number of rows.
+        trust_owner: Run the owner's code without a sandbox, where it can do anything that you can.
+
+    Raises:
+        Invalid: The project has no text tasks, or the owner's function fails.
+        Retry: This machine has no sandbox, and `trust_owner` is not set.
+
+    Example:
+        rows = datasets.Dataset.from_list(zarathustra.generate_tasks("project-2", 2000))
+    """
+    source = _read(folder, PYTHON_EVALUATOR)
+    if not has_text_tasks(source):
+        raise Invalid(Reason.BAD_EVALUATOR, "this project has no text tasks: try `zarathustra.generate_data`")
+    with closing(_open_evaluator(folder, source, trust_owner=trust_owner)) as evaluator:
+        return [{**row, "completion": row["answer"]} for row in fetch_tasks(evaluator, n)]
+
+
+def _open_evaluator(folder: str | PathLike[str], source: bytes, *, trust_owner: bool) -> LocalEvaluator:
+    data = _read(folder, DATA_FILE) if Path(folder, DATA_FILE).exists() else b""
+    return LocalEvaluator(parse_architecture(_read(folder, ARCHITECTURE)), source, data, is_trusted=trust_owner)
 
 
 def encode_sample(arrays: Sequence[Array]) -> bytes:

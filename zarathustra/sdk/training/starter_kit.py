@@ -33,6 +33,7 @@ from zarathustra.formats.packages.contents import Packages
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.source_checks import check_encoding
 from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.text_tasks import has_text_tasks
 from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_folder
 from zarathustra.kinds.registry import find_guide
 from zarathustra.kinds.scripts import build_training_files
@@ -82,6 +83,13 @@ COLLAPSED_CHAMPION: Final = (
     "\n**The champion has collapsed in later tests.** To start from a better model, pull with `--champion {index}`.\n"
 )
 UNUSABLE_FOLDER: Final = f"\n**The folder of `save_pretrained` does not hold this whole model.** {SUBMIT_MODULE}.\n"
+TEXT_TASKS: Final = """
+## Text tasks
+
+Operators score the answers that the model writes with greedy decoding. `zarathustra.generate_tasks(".", 2000)` returns
+fresh rows of text from the sandbox, for TRL's `SFTTrainer`. If `evaluator.py` has a function `reward`, you can give it
+to `GRPOTrainer`. **That runs the owner's code with all your rights, so read the file first.**
+"""
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
@@ -158,8 +166,7 @@ async def _pull_files(
         additions.append(CHOSEN_CHAMPION.format(index=index))
     if review.has_collapsed:
         additions.append(COLLAPSED_CHAMPION.format(index=review.fallback))
-    if packages:
-        additions += [write_brief_section(packages), describe_environment(artefacts.evaluator)]
+    additions.append(_describe_test(artefacts.evaluator, packages))
     if BRIEF in contents:
         contents[BRIEF] += "".join(additions).encode()
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
@@ -169,6 +176,12 @@ async def _pull_files(
         record_pull(folder, record, contents)
         written += await write_notes_file(reader, project_id, folder)
     return spec, written
+
+
+def _describe_test(evaluator: bytes, packages: Packages | None) -> str:
+    """Return the brief's sections on packed code, an environment, and text tasks."""
+    packed = write_brief_section(packages) + describe_environment(evaluator) if packages else ""
+    return packed + TEXT_TASKS if has_text_tasks(evaluator) else packed
 
 
 def _warn_of_hidden_code(contents: Mapping[str, bytes], packages: Packages | None, notify: Notify) -> None:

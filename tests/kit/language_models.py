@@ -1,0 +1,47 @@
+"""A tiny language model with its tokenizer, and what transformers generates with them."""
+
+import tokenizers
+import torch
+import transformers
+
+END = "<end>"
+
+
+def build_tokenizer(*, splits_digits=False, normalizer=None):
+    steps, backend = tokenizers.pre_tokenizers, tokenizers.Tokenizer(tokenizers.models.BPE())
+    digits = [steps.Digits(individual_digits=True)] if splits_digits else []
+    backend.pre_tokenizer = steps.Sequence([*digits, steps.ByteLevel(add_prefix_space=False)])
+    backend.decoder = tokenizers.decoders.ByteLevel()
+    if normalizer:
+        backend.normalizer = getattr(tokenizers.normalizers, normalizer)()
+    options = {
+        "special_tokens": [END, "<user>"],
+        "initial_alphabet": steps.ByteLevel.alphabet(),
+        "show_progress": False,
+    }
+    backend.train_from_iterator(["Say aaa, it's 1212  é猫猫\n\n"] * 3, tokenizers.trainers.BpeTrainer(**options))
+    return transformers.PreTrainedTokenizerFast(tokenizer_object=backend, eos_token=END, pad_token=END)
+
+
+def build_model(tokenizer):
+    torch.manual_seed(0)
+    sizes = {"n_embd": 16, "n_head": 2, "n_layer": 1, "n_positions": 32, "initializer_range": 0.5}
+    config = transformers.GPT2Config(vocab_size=len(tokenizer), bos_token_id=0, eos_token_id=0, **sizes)
+    return transformers.GPT2LMHeadModel(config).eval()
+
+
+def train(model, tokenizer, rows, steps):
+    """Teach the answers, each followed by the token that ends a text."""
+    batch = tokenizer([row["prompt"] + row["answer"] + END for row in rows], padding=True, return_tensors="pt")
+    optimizer = torch.optim.Adam(model.parameters(), 0.02)
+    for _ in range(steps):
+        optimizer.zero_grad()
+        model(**batch, labels=batch["input_ids"].masked_fill(batch["attention_mask"] == 0, -100)).loss.backward()
+        optimizer.step()
+    return model
+
+
+def generate(model, tokenizer, prompt, max_new_tokens):
+    ids = tokenizer(prompt, return_tensors="pt")["input_ids"]
+    tokens = model.generate(ids, max_new_tokens=max_new_tokens, do_sample=False, pad_token_id=0)
+    return tokenizer.decode(tokens[0, ids.shape[1] :], skip_special_tokens=True)

@@ -1,0 +1,160 @@
+"""A language model's score on text tasks is the one that transformers' `generate` gets."""
+
+import asyncio
+import random
+import runpy
+
+import numpy as np
+import pytest
+
+import zarathustra
+from zarathustra.core.types import Seed
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.randomness import build_philox
+from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.continuous.trial import get_round_key
+from zarathustra.sdk.evaluation.text_samples import sample_completions
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.publishing.folders import PUBLIC_DATA, load_project
+from zarathustra.sdk.text.runtime import _Tokenizer
+from zarathustra.sdk.text.sizing import describe_provable_gain
+from zarathustra.sdk.text.tokenizer import tabulate
+
+# The answers have one to four tokens, so some stop early, and some end at max_new_tokens.
+TASKS = """
+import numpy as np
+PROMPTS = 6
+ANSWERS = {"x": " 7", "yy": " aaa", "zzz": " é!", "w": " q"}
+
+def tasks(rng, n):
+    keys = rng.choice(list(ANSWERS), n)
+    return [{"prompt": f"<user>{key}:", "answer": ANSWERS[key], "size": np.int64(len(key))} for key in keys]
+"""
+REWARD = """
+def reward(completions, answer, size, completion_ids, **_):
+    return [(text == right) / length for text, right, length in zip(completions, answer, size)]
+"""
+NEW_TOKENS = 4
+
+
+def create(root, model, tokenizer, source, **options):
+    (root / "task.py").write_text(source)
+    settings = {"tokenizer": tokenizer, "max_new_tokens": NEW_TOKENS, "goal": 0.99} | options
+    return zarathustra.create_continuous(root / "project", model, None, root / "task.py", **settings)
+
+
+@pytest.fixture(scope="module")
+def tokenizer(kit):
+    return kit.build_tokenizer()
+
+
+@pytest.fixture(scope="module")
+def model(kit, tokenizer):
+    """It gets two answers right, fails to stop after one, and does not know the last."""
+    answers = {"yy": " aaa", "zzz": " é!", "x": " 77", "w": " r"}
+    rows = [{"prompt": f"<user>{key}:", "answer": answer} for key, answer in answers.items()]
+    return kit.train(kit.build_model(tokenizer), tokenizer, rows, 60)
+
+
+@pytest.fixture(scope="module", params=["exact", "reward"])
+def project(request, tmp_path_factory, model, tokenizer):
+    root = tmp_path_factory.mktemp("text")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("zarathustra.sdk.evaluation.cliffs.is_small_enough", lambda _: False)  # saves its slow search
+        return root, create(root, model, tokenizer, TASKS + (REWARD if request.param == "reward" else ""))
+
+
+def test_each_round_has_the_score_of_generate(kit, project, model, tokenizer):
+    root, _ = project
+    files, own, seed = load_artefacts(root / "project"), runpy.run_path(str(root / "task.py")), Seed(bytes(32))
+    written = {key: kit.generate(model, tokenizer, f"<user>{key}:", NEW_TOKENS) for key in own["ANSWERS"]}
+    assert [written[key] == answer for key, answer in own["ANSWERS"].items()] == [False, True, True, False]
+
+    async def score():
+        async with Scorer() as scorer:
+            job = ScoringJob(files.architecture, files.evaluator, files.parameters, 16, seed, files.data, files.base)
+            return (await scorer.score(job)).scores
+
+    for number, found in enumerate(asyncio.run(score())):
+        rows = own["tasks"](np.random.Generator(build_philox(get_round_key(seed, number))), own["PROMPTS"])
+        values = [
+            (written[row["prompt"][6:-1]] == row["answer"]) / (row["size"] if "reward" in own else 1) for row in rows
+        ]
+        assert files.spec.measure.to_value(found) == pytest.approx(np.mean(values), abs=1e-5)
+
+
+def test_summary_has_the_arithmetic_and_warns_only_of_real_memorizing(project):
+    root, draft = project
+    assert "a round has 6 prompts" in draft.notes["text"]
+    assert "nine of ten tests" in draft.notes["provable gain"]
+    assert any("Only 4 of 1,000 sampled prompts differ" in warning for warning in draft.warnings)
+    assert PUBLIC_DATA not in (*draft.warnings, *load_project(root / "project").warnings)
+
+
+def test_contributor_gets_rows_of_text_and_sees_completions(kit, project, model, tokenizer):
+    rows = zarathustra.generate_tasks(project[0] / "project", 300)
+    assert len(rows) == 300
+    assert {"prompt": "<user>zzz:", "answer": " é!", "completion": " é!", "size": 3} in rows
+
+    files = load_artefacts(project[0] / "project")
+    samples = sample_completions(files, files.parameters, is_trusted=False)
+    assert len(samples) == 3
+    assert all(sample.completion == kit.generate(model, tokenizer, sample.prompt, NEW_TOKENS) for sample in samples)
+
+
+@pytest.mark.parametrize("splits_digits", [False, True])
+def test_tokenizer_equals_the_library_on_random_texts(kit, splits_digits):
+    tokenizer, choose = kit.build_tokenizer(splits_digits=splits_digits), random.Random(0).choices
+    ours, pieces = (
+        _Tokenizer(tabulate(tokenizer)),
+        ["a", "aaa", " ", "\n", "12", "'s", "é", "猫", "🙂", "\xa0", "²", "<user>"],
+    )
+    for _ in range(300):
+        text = "".join(choose(pieces, k=8))
+        assert ours.encode(text) == tokenizer(text)["input_ids"]
+        tokens = choose(range(len(tokenizer)), k=6)
+        assert ours.decode(tokens) == tokenizer.decode(tokens, skip_special_tokens=True)
+
+
+@pytest.mark.parametrize(
+    ("reward", "message"),
+    [
+        ("[text == answer[0] or eval(text) == 1 for text in completions]", "executes the model's text"),
+        ("[text == answer[0] or eval(compile(ast.parse(text), '', 'exec')) for text in completions]", "executes"),
+        ("[0.0 for text in completions]", "gives nothing for your own answers"),
+        ("[2.0 * (text == answer[0]) for text in completions]", "returned 2: scale"),
+        ("[1 / 0]", "task.py, line 11: ZeroDivisionError"),
+    ],
+)
+def test_unsuitable_reward_is_refused(tmp_path, model, tokenizer, reward, message):
+    source = f"{TASKS}import ast\ndef reward(completions, answer, **_):\n    return {reward}\n"
+    with pytest.raises(zarathustra.Invalid, match=message):
+        create(tmp_path, model, tokenizer, source)
+
+
+def test_reward_may_parse_the_text_and_fail_on_a_wrong_one(tmp_path, model, tokenizer):
+    reward = "[eval('1') * (text == answer[0] or json.loads(text) / 0) for text in completions]"
+    source = f"{TASKS}import json\ndef reward(completions, answer, **_):\n    return {reward}\n"
+    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's reward of 0\.[3-6]"):
+        create(tmp_path, model, tokenizer, source, goal=0.01)
+
+
+def test_mistakes_are_named(kit, tmp_path, model, tokenizer):
+    endless = kit.build_model(tokenizer)
+    endless.generation_config.eos_token_id = None
+    for arguments, options, message in (
+        ((model, tokenizer, TASKS), {"max_new_tokens": 1}, "pass max_new_tokens=4"),
+        ((model, tokenizer, TASKS), {"max_new_tokens": None}, "needs `max_new_tokens`"),
+        ((model, kit.build_tokenizer(normalizer="Lowercase"), TASKS), {}, "the tokenizer normalizes text"),
+        ((model, "gpt2", TASKS), {}, "not a str"),
+        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'answer': 1}]"), {}, "the strings 'prompt'"),
+        ((endless, tokenizer, TASKS), {}, "`generate` stops at None"),
+        ((model.transformer, tokenizer, TASKS), {}, "needs a causal language model"),
+    ):
+        with pytest.raises(zarathustra.Invalid, match=message):
+            create(tmp_path, *arguments, **options)
+
+
+def test_more_prompts_prove_a_smaller_gain():
+    assert "to 75 %" in describe_provable_gain(9, 32)
+    assert "to 55 %" in describe_provable_gain(256, 32)

@@ -133,10 +133,9 @@ class Reason(Enum):
     )
     UNTESTED_LIBRARY = _evaluation(
         "untested_library",
-        "untested Python, NumPy or SciPy",
+        "untested NumPy or SciPy",
         "The project's evaluator failed with a version of NumPy or SciPy that this release was not tested with, so the "
-        "operator gives no verdict. Install the versions in `locks/runtime.txt`, and restart the evaluator service. An "
-        "evaluator with packages also gets no verdict on any Python but CPython 3.11 to 3.14.",
+        "operator gives no verdict. Install the versions in `locks/runtime.txt`, and restart the evaluator service.",
     )
     NO_GPU = _evaluation(
         "no_gpu",

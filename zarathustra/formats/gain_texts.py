@@ -72,7 +72,8 @@ def describe_pay(measure: Measure) -> str:
 
 def name_distance(measure: Measure) -> str:
     """Name the quantity that the project pays for improving, such as "loss" or "distance to accuracy 1"."""
-    is_shifted = measure.pays_for_ratios and measure.offset != 0
+    is_error = measure.offset == 0 and measure.factor < 0  # a negative return also has the best value 0
+    is_shifted = measure.pays_for_ratios and not is_error
     return f"distance to {measure.name} {measure.offset:.15g}" if is_shifted else measure.name
 
 

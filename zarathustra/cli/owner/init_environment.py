@@ -32,7 +32,7 @@ def environment_options(command: Callable[..., None]) -> Callable[..., None]:
             "--episodes",
             type=click.IntRange(1),
             metavar="COUNT",
-            help="With --env: the episodes in a round. By default up to 32, fewer in a slow environment.",
+            help="With --env: the episodes in a round. By default up to 128, fewer in a slow environment.",
         ),
         click.option(
             "--max-steps",

@@ -14,9 +14,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.sdk.continuous.with_goal import SMALL_ROUND
 
 STEPS: Final = 64
-MAX_COUNT: Final = 32
+MAX_COUNT: Final = SMALL_ROUND  # with fewer, a fast test gets four times the rounds, each of which imports again
 # These hold for a round in which every episode lasts to its limit. An operator's CPU may be slower than this one.
 USUAL_SECONDS: Final = 0.5
 SAFE_SECONDS: Final = CPU_SECONDS / 2

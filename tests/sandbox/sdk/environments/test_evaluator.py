@@ -164,7 +164,8 @@ def test_lower_time_limit_ends_a_perfect_episode(kit, env, max_steps, steps):
 
 
 def test_round_fits_even_if_every_episode_lasts_to_its_limit():
-    assert Cost(steps=500, seconds=0.005, bytes=10**4).choose_count(None) == 32
+    assert Cost(steps=24, seconds=0.001, bytes=10**4).choose_count(None) == 128
+    assert Cost(steps=500, seconds=0.01, bytes=10**4).choose_count(None) == 32
     assert Cost(steps=500, seconds=0.1, bytes=10**4).choose_count(None) == 4
     assert Cost(steps=500, seconds=0.005, bytes=50 * 2**20).choose_count(None) == 2
     assert "slower operator" in Cost(steps=500, seconds=3, bytes=0).check_margin(1)[0]

@@ -1,4 +1,4 @@
-"""Environments and helpers for the tests of `env=`. Import this only after the fixture `model_packages`."""
+"""Environments and helpers for the tests of `env=`. Import this only through the fixture `kit`."""
 
 from contextlib import closing
 

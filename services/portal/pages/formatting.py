@@ -155,7 +155,7 @@ def describe_test_data(project: Project) -> str:
             )
         case DataSource.UNKNOWN:
             return (
-                "Made by the owner's Python code, from a random seed and data.safetensors. That public file may hold "
+                "The owner's Python code decides, from a random seed and data.safetensors. That public file may hold "
                 "packages, a vocabulary or data. Contributors can memorize any data, so read the evaluator before you "
                 "trust a score."
             )

@@ -100,7 +100,7 @@ def test_graph_must_be_the_owners_and_return_one_number():
 def test_operators_abstain_exactly_on_later_versions(kind, version):
     files = {"evaluator": mean_evaluator(), "architecture": SQUARE}
     files[kind] = json.dumps({"format": f"{kind}/{version}"}).encode()
-    if version > {"evaluator": 9, "architecture": 5}[kind]:
+    if version > {"evaluator": 11, "architecture": 5}[kind]:
         with pytest.raises(Retry, match="needs a newer release"):
             require_known_format(**files)
     else:

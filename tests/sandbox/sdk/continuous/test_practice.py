@@ -9,7 +9,7 @@ import torch
 import zarathustra
 from zarathustra.converters.modules import convert_module
 from zarathustra.formats.score_scale import ScoreScale
-from zarathustra.scoring.owner_code import local
+from zarathustra.scoring.owner_code import runner
 from zarathustra.scoring.practice import OwnerJudge
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.wrapper import Wrapper, write_evaluator
@@ -101,7 +101,7 @@ def test_owners_generator_cannot_touch_files(folder):
 
 
 def test_machine_without_a_sandbox_gets_the_sample_unless_the_contributor_consents(folder, monkeypatch):
-    monkeypatch.setattr(local, "ZYGOTE_MODULE", "zarathustra.missing")
+    monkeypatch.setattr(runner, "ZYGOTE_MODULE", "zarathustra.missing")
     with pytest.raises(zarathustra.Retry, match="trust_owner"):
         zarathustra.generate_data(folder, 2)
     (folder / "sample.safetensors").write_bytes(encode_sample([np.arange(3)]))

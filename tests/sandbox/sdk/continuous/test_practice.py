@@ -9,7 +9,7 @@ import torch
 import zarathustra
 from zarathustra.converters.modules import convert_module
 from zarathustra.formats.score_scale import ScoreScale
-from zarathustra.scoring.owner_code import runner
+from zarathustra.scoring.owner_code import local, runner
 from zarathustra.scoring.practice import OwnerJudge
 from zarathustra.sdk.continuous.own_code import OwnFile
 from zarathustra.sdk.continuous.wrapper import Wrapper, write_evaluator

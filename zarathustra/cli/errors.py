@@ -58,7 +58,7 @@ def _list_explanations(error: ZarathustraError) -> list[str]:
     # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
     is_self_explaining = error.reason in (Reason.BAD_ARGUMENT, Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY)
     general = "" if is_self_explaining else error.reason.long
-    general = "" if isinstance(error, Missing | Outage) else general
+    general = "" if error.has_own_remedy or isinstance(error, Missing | Outage) else general
     moved = MAY_HAVE_MOVED if _is_connection_failure(error) else ""
     return [text for text in (general, moved, explain_revert(error), *getattr(error, "__notes__", ())) if text]
 

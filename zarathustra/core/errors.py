@@ -11,6 +11,8 @@
 Any other exception is a bug and stops the service.
 """
 
+from typing import Self
+
 from zarathustra.core.reasons import Reason
 
 
@@ -21,7 +23,10 @@ class ZarathustraError(Exception):
         reason: A stable `Reason`, for programs to test.
         message: What went wrong, for people to read.
         details: Small named values, such as a path. Services write them to the log and to dead-letter headers.
+        has_own_remedy: Whether the message says what to do, so that the reason's general advice does not apply.
     """
+
+    has_own_remedy = False
 
     def __init__(self, reason: Reason, message: str, **details: object) -> None:
         super().__init__(message)
@@ -32,6 +37,11 @@ class ZarathustraError(Exception):
     def __str__(self) -> str:
         details = " ".join(f"{name}={value}" for name, value in self.details.items())
         return escape(f"{self.reason.code}: {self.message}" + (f" ({details})" if details else ""))
+
+    def with_own_remedy(self) -> Self:
+        """Declare that the message says what to do, and return this error. Commands then omit `reason.long`."""
+        self.has_own_remedy = True
+        return self
 
 
 def escape(text: str) -> str:

@@ -21,6 +21,11 @@ FetchUrls = Callable[[Sequence[OperatorId]], Awaitable[Mapping[OperatorId, str]]
 """Return the URLs that these operators have published on chain. The others may be missing or empty."""
 
 
+def exceeds_a_third(stake: int, total_stake: int) -> bool:
+    """Return whether `stake` is over a third of the total, so that the other operators are not a quorum without it."""
+    return 3 * stake > total_stake
+
+
 class SetReader(Protocol):
     """The part of `TaskReader` that reads operator sets."""
 
@@ -77,7 +82,7 @@ class Directory:
     @property
     def needs_upload_service(self) -> bool:
         """Whether operators without a gateway have over a third of the stake, so that every verdict needs one."""
-        return 3 * self.unlisted_stake > self.total_stake
+        return exceeds_a_third(self.unlisted_stake, self.total_stake)
 
     def without(self, operators: Collection[OperatorId]) -> "Directory":
         """Return the directory without the gateways of these operators. A gateway passes its own."""

@@ -14,7 +14,7 @@ from typing import Final
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.gateways.client import GatewayClient
-from zarathustra.gateways.directory import Peer, count_hosts
+from zarathustra.gateways.directory import Peer, count_hosts, exceeds_a_third
 from zarathustra.system.tasks import cancel_all
 
 MAX_HOLDERS: Final = 5
@@ -53,7 +53,7 @@ class Replicas:
 def has_enough(holders: Collection[Peer], total_stake: int) -> bool:
     """Return whether these holders exceed a third of the stake, or are five servers with stake."""
     staked = [peer for peer in holders if peer.stake]
-    return 3 * sum(peer.stake for peer in staked) > total_stake or count_hosts(staked) >= MAX_HOLDERS
+    return exceeds_a_third(sum(peer.stake for peer in staked), total_stake) or count_hosts(staked) >= MAX_HOLDERS
 
 
 async def replicate(
@@ -88,7 +88,7 @@ async def replicate(
                 peer = waiting.popleft()
                 running[asyncio.create_task(verify_and_send(peer))] = peer
             is_waiting = is_on_course()
-            seconds = transfer_seconds + PATIENCE_SECONDS * is_waiting
+            seconds = transfer_seconds + PATIENCE_SECONDS if is_waiting else transfer_seconds
             done, _pending = await asyncio.wait(running, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
             if not done:
                 transfer_seconds *= 2

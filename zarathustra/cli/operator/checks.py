@@ -27,7 +27,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import CPU, ENGINES
 from zarathustra.formats.engines import find_engine
-from zarathustra.gateways.directory import Peer
+from zarathustra.gateways.directory import Peer, exceeds_a_third
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.status.votes import LOOKBACK_BLOCKS, count_missed, fetch_counted_votes, is_losing_votes
 from zarathustra.sdk.network.client import Reader
@@ -257,7 +257,7 @@ async def check_peers(setup: Setup) -> str:
 
     lost = await asyncio.gather(*map(fetch_lost_stake, peers))
     failing = [peer.url for peer, stake in zip(peers, lost, strict=True) if stake]
-    return _report_peers(len(peers), failing, lacks_quorum=3 * sum(lost) > directory.total_stake)
+    return _report_peers(len(peers), failing, lacks_quorum=exceeds_a_third(sum(lost), directory.total_stake))
 
 
 async def check_private_peers(service_urls: Sequence[str]) -> str:

@@ -7,6 +7,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.opt_in import find_unsupported_format
+from zarathustra.gateways.directory import exceeds_a_third
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.gateways.replication import has_enough
@@ -52,7 +53,7 @@ async def _validate_gateway_format(pool: GatewayPool, name: str) -> bool:
     """
     directory, listed = await pool.fetch_directory(), await GatewayUploader(pool).fetch_formats()
     outdated = [peer for peer, formats in listed if name not in formats]
-    if 3 * sum(peer.stake for peer in outdated) > directory.total_stake:
+    if exceeds_a_third(sum(peer.stake for peer in outdated), directory.total_stake):
         urls = sorted(peer.url for peer in outdated)
         raise _build_format_error("the gateways of over a third of the operators' stake are", name, urls)
     current = [peer for peer, formats in listed if name in formats]

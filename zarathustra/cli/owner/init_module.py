@@ -92,7 +92,8 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             type=float,
             metavar="VALUE",
             help="With --module: the value that earns the whole reward. Every halving of the error on the way earns "
-            "about the same. Without it, the project gets the linear pay and the clips of release 0.7.0.",
+            "about the same. Without a goal, the reward is proportional to the gain, so the first halving earns half "
+            "of it and later ones ever less. Losses above about 100 times your module's are then clipped.",
         ),
         click.option(
             "--higher-is-better/--lower-is-better",

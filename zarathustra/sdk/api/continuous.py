@@ -61,7 +61,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
             logit for each discrete action. The function and the libraries that it needs are published.
         episodes: With `env`: the number of episodes in a round, their time limit, and whether actions are sampled.
         goal: The value of your metric that earns the whole reward. On the way there, every halving of the distance to
-            `best` earns about the same. Without a goal, the project gets the linear pay and the clips of release 0.7.0.
+            `best` earns about the same. Without a goal, the reward is proportional to the gain, so the first halving
+            earns half of it and later ones ever less. Losses above about 100 times your module's are then clipped.
         metric: Without `evaluate`: "mse", "mae", "rmse", "r2", "accuracy", "log-loss", "f1" or "auc". With it, the name
             under which its values are shown.
         higher_is_better: Whether `evaluate` returns scores instead of losses. By default, lower is better.

@@ -112,10 +112,18 @@ class Duties:
         except Invalid:
             await self._context.send_if_due(snapshot, "prolong")  # the network is paused, or has too few operators
             raise
-        with suppress(*([ZarathustraError] if is_late else [Invalid])):  # the verdict can follow within minutes
-            await self._withdrawals.set_payee(snapshot, model.account)
-        with suppress(*([ZarathustraError] if is_late else [])):
+        try:
+            await self._withdrawals.set_payee(snapshot, model.account)  # the verdict can follow within minutes
+        except Invalid:
+            pass  # another attempt would fail too, so the reveal does not wait for one
+        except ZarathustraError:
+            if not is_late:
+                raise
+        try:
             await self._upload_if_due(snapshot, model, max(MIN_UPLOAD_SECONDS, seconds_left / 4))
+        except ZarathustraError:
+            if not is_late:
+                raise
         await self._wallet.send(project_id, Purpose.DUTY, holdout, "enterAndReveal", *opening)
 
     async def _support(self, snapshot: Snapshot, *, is_first_task: bool) -> None:
@@ -138,7 +146,8 @@ class Duties:
             return
         await self._bonds.require_affordable(snapshot, gas_costs.EXTENSION, params.fee)
         submission = await self._chain.market.fetch_stored_submission(project_id, index)
-        task = submission.opening + (submission.status is SubmissionStatus.REVEALED)  # that one is about to open
+        is_about_to_open = submission.status is SubmissionStatus.REVEALED
+        task = submission.opening + 1 if is_about_to_open else submission.opening
         if (loan := self._bonds.get_loan(snapshot)).extended_in != f"{index}/{task}":
             if loan.fees + params.fee > params.bond + loan.lost:
                 return

@@ -126,7 +126,7 @@ class Lender:
                 self._models.set_delay_reason(model, "the bond cannot be paid for now; its token may be paused")
                 await self._context.send_if_due(snapshot, "prolong")
                 raise
-            self._reverted[model.project] = reverted + bool(error.details.get("was_sent"))
+            self._reverted[model.project] = reverted + 1 if error.details.get("was_sent") else reverted
             self._models.postpone(snapshot, model, "the contract rejected the claim, or it needs too much gas")
         else:
             loan = self._bonds.get_loan(snapshot)

@@ -227,9 +227,13 @@ class Wallet:
         if order.purpose.is_registration and intent.fees.max_fee > self.max_price:
             raise GasTooExpensive(Reason.GAS_PRICE, TOO_EXPENSIVE)
         order.nonce = intent.nonce
-        with suppress(*([] if order.purpose.is_registration else [Retry])):  # a full disk must not cost a prize
+        try:
             now, gwei = self._runtime.now_ms() // 1000, _to_gwei(intent.gas * intent.fees.max_fee)
             self._ledger.charge_gas(intent.nonce, now, order.purpose, order.project_id, gwei)
+        except Retry:
+            # A full disk must not cost a prize, so only a registration waits until its cost can be recorded.
+            if order.purpose.is_registration:
+                raise
 
     async def _correct_charge(self, order: _Order, receipt: Receipt) -> None:
         sent = format_data(receipt.transaction_hash)

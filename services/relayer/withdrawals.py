@@ -184,7 +184,7 @@ class Withdrawals:
         if result.was_sent:
             self._tables.competitions.postpone_closing(project_id, snapshot.block)
         is_closed = self._tables.competitions.is_closed(project_id)  # another job may have closed it meanwhile
-        transactions = row.transactions + result.was_sent
+        transactions = row.transactions + 1 if result.was_sent else row.transactions
         retry_at = schedule_transfer(result, transactions, snapshot.now, is_closed=is_closed)
         updated = row._replace(transactions=transactions, state=result.state, detail=result.detail, retry_at=retry_at)
         if updated != row:

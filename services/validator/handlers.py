@@ -95,8 +95,8 @@ class Case:
         that reports a missing model file (UNAVAILABLE) gets the time of one more attempt: validators never vote to
         reject it, and confirming that a file is missing can take minutes.
         """
-        is_unavailable = self.evaluation.code is Code.UNAVAILABLE
-        return attempt_end(self.task, Attempt(self.evaluation.attempt + is_unavailable))
+        extra_attempts = 1 if self.evaluation.code is Code.UNAVAILABLE else 0
+        return attempt_end(self.task, Attempt(self.evaluation.attempt + extra_attempts))
 
 
 class Validator:

@@ -153,6 +153,7 @@ def _warn(old: str, new: str) -> None:
     frame: FrameType | None = sys._getframe()
     level = 1
     while frame and frame.f_globals.get("__name__") in (__name__, "importlib", "importlib._bootstrap"):
-        level += "_bootstrap" not in frame.f_code.co_filename  # `warn` skips those frames by itself
+        if "_bootstrap" not in frame.f_code.co_filename:  # `warn` skips those frames by itself
+            level += 1
         frame = frame.f_back
     warnings.warn(f"{old} is deprecated: use {new}", DeprecationWarning, stacklevel=level)

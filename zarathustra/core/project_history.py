@@ -210,7 +210,8 @@ def apply_event(history: History, fact: object, block: BlockNumber, *, report: s
         case events.SubmissionSettled():
             model = _get(history, fact.index)
             settled = _change(history, fact.index, report=report, retired_at=max(block, model.retired_at or 0))
-            return _forget_old(replace(settled, verdicts=history.verdicts + bool(report and not model.report)), block)
+            verdicts = history.verdicts + 1 if report and not model.report else history.verdicts
+            return _forget_old(replace(settled, verdicts=verdicts), block)
         case events.ModelImproved() if fact.index > history.champions[-1]:
             return _crown(history, fact.index, block)
         case events.ChampionRestored():

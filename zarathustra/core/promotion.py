@@ -143,7 +143,7 @@ def mean_score(rounds: Sequence[Micro]) -> Micro:
     quotient, remainder = divmod(sum(rounds), len(rounds))
     twice = 2 * remainder
     is_up = twice > len(rounds) or (twice == len(rounds) and quotient % 2 == 1)
-    return Micro(quotient + is_up)
+    return Micro(quotient + 1 if is_up else quotient)
 
 
 def compute_gain(

@@ -19,6 +19,7 @@ FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative
 ENOUGH_VALIDATION_ROWS: Final = 4_000
 LEADERBOARD_SHARE: Final = 0.1  # of all rows
+MAX_MOVED_SHARE: Final = 0.25  # of the training rows, from which a table's leaderboard is taken
 MAX_LEADERBOARD_ROWS: Final = 5_000
 MAX_LEADERBOARD_OUTPUTS: Final = 250_000  # rows × outputs, so that an entrant uploads at most 1 MB of predictions
 MAX_RUNS: Final = 4  # per label, on average; labels in so few runs can be guessed from their counts
@@ -163,7 +164,7 @@ def set_aside_leaderboard(
     """
     rows = split.public
     share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
-    count = min(share, count_max_leaderboard_rows(outputs), len(split.hidden), len(rows) // 4)
+    count = min(share, count_max_leaderboard_rows(outputs), len(split.hidden), int(MAX_MOVED_SHARE * len(rows)))
     if count < minimums.leaderboard_rows:
         return split
     if groups is None and times is None:

@@ -125,7 +125,9 @@ def _scan(node: Node, sources: Sequence[_Sequence]) -> _Sequence | None:
 
 def _average(node: Node, sources: Sequence[_Sequence]) -> _Sequence | None:
     (source,), dim = sources, _find_dim(node, sources[0])
-    return None if dim == source.axis else replace(source, axis=source.axis - (dim < source.axis))
+    if dim == source.axis:
+        return None
+    return replace(source, axis=source.axis - 1) if dim < source.axis else source
 
 
 def _convolve(node: Node, sources: Sequence[_Sequence]) -> _Sequence | None:

@@ -83,7 +83,8 @@ def _parse_tensor(value: object) -> StateTensor:
     role, is_complex = fields.get("role", PARAMETER), fields.get("complex", False)
     if role not in ROLES or not isinstance(is_complex, bool):
         raise Invalid(Reason.BAD_ARGUMENT, "a tensor's `role` is unknown, or its `complex` is not a boolean")
-    shape = _parse_sizes(fields["shape"], MAX_RANK - is_complex)
+    max_rank = MAX_RANK - 1 if is_complex else MAX_RANK  # the real and imaginary parts take an axis
+    shape = _parse_sizes(fields["shape"], max_rank)
     return StateTensor(tuple(map(str, names)), shape, str(role), is_complex)
 
 

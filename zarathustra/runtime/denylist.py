@@ -88,7 +88,9 @@ class DenylistFile:
 
     def count_errors(self) -> int:
         """Return the number of ignored lines, plus one while the file is unreadable."""
-        return len(self.read().bad_lines) + (self._path is not None and self._version is None)
+        bad_lines = len(self.read().bad_lines)
+        is_unreadable = self._path is not None and self._version is None
+        return bad_lines + 1 if is_unreadable else bad_lines
 
     def _reload(self) -> None:
         if self._path is None:

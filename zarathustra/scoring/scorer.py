@@ -291,7 +291,8 @@ class Scorer:
         except TimeoutError as error:
             raise Retry(Reason.TIMEOUT, "score model", seconds=seconds) from error
         except asyncio.CancelledError:
-            worker.starts -= not worker.is_usable  # an alert watches restarts, and this one is intended
+            if not worker.is_usable:
+                worker.starts -= 1  # an alert watches restarts, and this one is intended
             raise
         finally:
             if not worker.is_usable:

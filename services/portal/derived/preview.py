@@ -84,7 +84,9 @@ def _preview_generated(architecture: AnyArchitecture, evaluator: Evaluator) -> P
     arrays = dict(example.draw(architecture.inputs, bytes(16)))
     targets = {}
     for goal, values in zip(example.goals, example.compute_targets(arrays), strict=True):
-        name = f"target {goal.output}".strip() + " " * (TARGET in arrays)
+        name = f"target {goal.output}".strip()
+        if TARGET in arrays:
+            name += " "  # a target must not replace an array that is itself named "target"
         arrays[name], targets[name] = values, build_default_target(name, values, evaluator)
     return replace(preview_arrays(arrays, targets), figures={})
 

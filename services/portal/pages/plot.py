@@ -91,8 +91,11 @@ def build_plot(
     def build_dot(one: Submission) -> Dot:
         share = 0.0 if one.settled_at is None or end == start else (one.settled_at - start) / (end - start)
         y = to_y(metric.to_value(one.challenger_score or 0))
-        side = (y < TOP) - (y > height - BOTTOM)
-        y = (y, TOP - OFF_SCALE, height - BOTTOM + OFF_SCALE)[side]
+        side = 0
+        if y < TOP:
+            side, y = 1, TOP - OFF_SCALE
+        elif y > height - BOTTOM:
+            side, y = -1, height - BOTTOM + OFF_SCALE
         return Dot(round(LEFT + share * (width - LEFT - RIGHT), 1), y, side, one)
 
     dots = tuple(map(build_dot, scored))

@@ -285,7 +285,8 @@ async def _scan_private_chain(
             logs = await fetch_logs_between(rpc, log_filter, start, end)
         except Retry as error:
             is_timeout = error.reason is Reason.RPC_TIMEOUT  # geth reads every block while it rebuilds its index
-            timeouts += is_timeout
+            if is_timeout:
+                timeouts += 1
             if error.reason not in _NARROWING or end == start or timeouts > MAX_TIMEOUTS:
                 raise
             end = BlockNumber(start + (length - 1) // (TIMEOUT_DIVISOR if is_timeout else 2))
@@ -306,7 +307,8 @@ async def _scan_public_chain(
         except HistoryPruned:  # a shorter range would start at the same block
             raise
         except Retry as error:
-            timeouts += error.reason is Reason.RPC_TIMEOUT
+            if error.reason is Reason.RPC_TIMEOUT:
+                timeouts += 1
             if error.reason not in _NARROWING or end == start or timeouts > MAX_TIMEOUTS:
                 raise
             pace.shrink_range(end - start + 1)

@@ -38,7 +38,9 @@ def stop_deposits(network: NetworkFile, **options: Any) -> None:
 def resume_deposits(network: NetworkFile, markets: tuple[int, ...], stake: bool, **options: Any) -> None:
     """Accept deposits again, in the contracts that you name. Requires the GUARDIAN role."""
     contracts = list_deposit_contracts(network.record)
-    names = [f"market {number}" for number in markets] + [STAKE] * stake
+    names = [f"market {number}" for number in markets]
+    if stake:
+        names.append(STAKE)
     if not names:
         raise click.UsageError("pass --market NUMBER, --stake, or both")
     if unknown := [name for name in names if name not in contracts]:

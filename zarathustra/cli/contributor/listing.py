@@ -134,7 +134,8 @@ def _echo_tables(network: Network, submissions: Sequence[Entry], lists: Sequence
         names = ("project", "#", "status", "outcome", "score", "gain at least")
         echo_table(names, [_describe_entry(one, measures) for one in submissions])
     if lists:
-        echo_plain("\n" * bool(submissions) + "\n\n".join(map(str, lists)))
+        blank_line = "\n" if submissions else ""
+        echo_plain(blank_line + "\n\n".join(map(str, lists)))
 
 
 async def _fetch_measures(reader: Reader, project_ids: Collection[ProjectId]) -> dict[ProjectId, Measure]:

@@ -80,7 +80,8 @@ class FittedTable:
         if not _is_text(before) and not _is_text(after) and (formula := find_formula(f"x[{name!r}]", before, after)):
             return formula
         mapping = find_mapping(before, after, self._write_cell, are_texts=_is_text(after))
-        return mapping and f"x[{name!r}].astype(object).map({mapping})" + ".astype('category')" * _is_text(after)
+        conversion = ".astype('category')" if _is_text(after) else ""
+        return mapping and f"x[{name!r}].astype(object).map({mapping}){conversion}"
 
     def _write_cell(self, cell: float) -> str:
         if TEXT_UNIT <= cell < np.inf:
@@ -130,7 +131,9 @@ def _explain(rewrites: Mapping[str, str], *, has_names: bool) -> str:
     ]
     problem = f"the model was fitted on other values in {format_first_values(rewrites)} than it will get"
     pipeline = f"`make_pipeline(FunctionTransformer(lambda x: x.assign({', '.join(arguments)})), model)`"
-    notes = ["Add your own code for the remaining edits"] * (len(rewrites) > MAX_REWRITES or "..." in rewrites.values())
+    notes = []
+    if len(rewrites) > MAX_REWRITES or "..." in rewrites.values():
+        notes.append("Add your own code for the remaining edits")
     if not has_names:
         notes.append("This model gets the columns in the project's order. A network can edit them in `forward`")
     return ". ".join([problem, f"Move the edits into a pipeline, and fit it on the unedited table: {pipeline}", *notes])

@@ -30,7 +30,11 @@ def _list_formulas(column: str, before: Array, after: Array, is_known: Array) ->
     if np.array_equal(x, y):
         yield column, before
     yield from ((f"np.{name}({column})", getattr(np, name)(before)) for name in FUNCTIONS)
-    bounds = [f"lower={y.min():.7g}"] * bool(x.min() < y.min()) + [f"upper={y.max():.7g}"] * bool(x.max() > y.max())
+    bounds = []
+    if x.min() < y.min():
+        bounds.append(f"lower={y.min():.7g}")
+    if x.max() > y.max():
+        bounds.append(f"upper={y.max():.7g}")
     yield f"{column}.clip({', '.join(bounds)})", before.clip(y.min(), y.max())
     if len(lost := before[np.isfinite(before) & np.isnan(after)]):
         yield f"{column}.replace({lost[0]:.7g}, np.nan)", np.where(before == lost[0], np.nan, before)

@@ -61,7 +61,8 @@ def _find_softmax(weights: Node, readers: Readers) -> tuple[Node | None, bool]:
     is_guarded = node.op == "Where" and len(readers[node]) == 1 and _is_nan_guard(node)
     if is_guarded:
         node = node.sources[2]
-    is_private = len(readers[node]) == 1 + is_guarded
+    expected_readers = 2 if is_guarded else 1  # a guard reads the softmax twice: to find NaNs, and to replace them
+    is_private = len(readers[node]) == expected_readers
     is_softmax = node.op == "Softmax" and node.arguments["dim"] == len(node.shape)
     return node if is_private and is_softmax else None, is_guarded
 

@@ -91,5 +91,6 @@ def _find_correct_rows(found: Conversion, channels: int, images: Array, targets:
         outputs = _run_scaled(found.run, scaling, channels, [images])[0].reshape(len(images), -1)
     except Exception:  # noqa: BLE001  the self-check reports a model that fails with the chosen scaling
         return np.zeros(len(images), bool)
-    classes = outputs.argmax(axis=1) if outputs.shape[1] > 1 else outputs[:, 0] > 0.5 * found.is_probabilities
+    threshold = 0.5 if found.is_probabilities else 0.0
+    classes = outputs.argmax(axis=1) if outputs.shape[1] > 1 else outputs[:, 0] > threshold
     return np.asarray(classes == targets)

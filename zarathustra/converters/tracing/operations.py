@@ -113,7 +113,8 @@ def _wrap_around(symbol: Symbol) -> Symbol:
     ):
         return symbol
     (value, has_same_bits), size = compute(symbol), 256.0**symbol.dtype.itemsize
-    turns = floor(affine(value, 1 / size, 0.5 * (symbol.dtype.kind == "i")))
+    offset = 0.5 if symbol.dtype.kind == "i" else 0.0  # a signed type's range starts at minus half its size
+    turns = floor(affine(value, 1 / size, offset))
     return build_number(subtract(value, affine(turns, size)), symbol.dtype, has_same_bits=has_same_bits)
 
 

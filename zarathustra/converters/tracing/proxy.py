@@ -139,7 +139,9 @@ class Proxy:
             return _Accessor(self, name)
         # A cell, a DatetimeIndex and a Categorical have the members of the accessors themselves.
         candidates = [name, *(f"{accessor}.{name}" for accessor in ACCESSORS[:3] if block.is_flat)]
-        found = next((one for one in [f"cell.{name}"] * block.is_cell + candidates if one in CALLS | PROPERTIES), None)
+        if block.is_cell:
+            candidates.insert(0, f"cell.{name}")
+        found = next((one for one in candidates if one in CALLS | PROPERTIES), None)
         if found is None and not (is_user_code(sys._getframe(1)) and hasattr(block.get_example(), name)):
             raise AttributeError(f"{type(block.get_example()).__name__!r} object has no attribute {name!r}")
         get = partial(self._get_member, found or name)

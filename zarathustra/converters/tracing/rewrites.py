@@ -43,7 +43,8 @@ def suggest_rewrite(error: Exception, given: Block) -> str | None:
     """Return advice with code to paste, or None if there is no source code or no rewrite that works."""
     traceback, in_user_code = error.__traceback__, []
     while traceback:
-        in_user_code += [traceback] * is_user_code(traceback.tb_frame)
+        if is_user_code(traceback.tb_frame):
+            in_user_code.append(traceback)
         traceback = traceback.tb_next
     with suppress(Exception):  # parts of the user's code run here, and the refusal matters more than their errors
         source = Source(in_user_code[-1])

@@ -40,7 +40,9 @@ def trace_function(
     columns.is_traced, was_exact, failures = True, columns.is_exact, []
     has_text = any(is_text(feature, columns) for feature in frame.features)
     has_days = any(is_fractional_days(feature, columns) for feature in frame.features)
-    for text, parses_days in product(("category", "object")[: 1 + has_text], (False, True)[: 1 + has_days]):
+    text_types = ["category", "object"] if has_text else ["category"]
+    day_parsing = [False, True] if has_days else [False]
+    for text, parses_days in product(text_types, day_parsing):
         token, columns.is_exact = TRACE.set(start_trace(columns, estimators)), was_exact
         try:
             return _trace_in_form(function, frame, Form(text, parses_days))

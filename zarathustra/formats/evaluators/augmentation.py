@@ -60,7 +60,7 @@ def add_margin(shape: Shape, changes: tuple[Change, ...]) -> Shape:
     """Return the stored shape of a sample, given its shape after augmentation."""
     margin = sum(change.margin for change in changes)
     directions = find_spatial_axes(len(shape))
-    return tuple(size + margin * (axis in directions) for axis, size in enumerate(shape, start=1))
+    return tuple(size + margin if axis in directions else size for axis, size in enumerate(shape, start=1))
 
 
 def _parse_change(fields: dict[str, object]) -> Change:

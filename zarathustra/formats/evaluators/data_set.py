@@ -69,7 +69,8 @@ class DataSet:
     @property
     def rows_per_sample(self) -> int:
         """The number of rows consumed per sample: two if an augmentation mixes rows, otherwise one."""
-        return 1 + any(change.is_paired for changes in self.changes.values() for change in changes)
+        mixes_rows = any(change.is_paired for changes in self.changes.values() for change in changes)
+        return 2 if mixes_rows else 1
 
     def find_shapes(self, inputs: tuple[Input, ...]) -> dict[str, Shape]:
         """Return the shape of one row of each tensor."""

@@ -178,7 +178,8 @@ class _Parser:
             arguments.append(self.parse_comparison())
         self._expect(")")
 
-        if function in self._functions and len(arguments) == 1 + (function in _PAIR_FUNCTIONS):
+        arity = 2 if function in _PAIR_FUNCTIONS else 1
+        if function in self._functions and len(arguments) == arity:
             build = self._compile_binary if function in _PAIR_FUNCTIONS else self._compile_unary
             return build(self._functions[function], *arguments)
         if function == "sum" and len(arguments) == 1:

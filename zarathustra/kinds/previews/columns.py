@@ -72,7 +72,8 @@ def _build_histogram(values: Array, low: float, high: float, write: Callable[[fl
     is_whole = bool((values == np.rint(values)).all())
     width = ceil((high - low + 1) / BINS) if is_whole else (high - low) / BINS or 1.0
     counts = np.bincount(np.minimum((values - low) // width, BINS - 1).astype(np.int64))
-    spans = [(low + width * place, low + width * (place + 1) - is_whole) for place in range(len(counts))]
+    gap = 1 if is_whole else 0  # a bin of integers ends one before the next bin starts
+    spans = [(low + width * place, low + width * (place + 1) - gap) for place in range(len(counts))]
     labels = [" to ".join(dict.fromkeys(map(write, span))) for span in spans]
     return tuple(map(Bar, labels, counts.tolist()))
 

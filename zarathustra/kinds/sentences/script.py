@@ -71,7 +71,7 @@ model with an `attention_mask` gets one. Each conversion is checked against your
 def build_sentence_script(sentences: SentencePreprocessing, metric: Metric, input_id: str) -> Script:
     """Build a script that fine-tunes a small Hugging Face encoder on the project's tokens."""
     outputs, is_number = len(sentences.target.classes) or 1, metric.is_regression
-    scaling = {"scale": TARGET_SCALE * is_number, "unscale": " * std + mean" * is_number}
+    scaling = {"scale": TARGET_SCALE, "unscale": " * std + mean"} if is_number else {"scale": "", "unscale": ""}
     loss = write_loss(metric.name, outputs, "predict(tokens[batch])", "targets[batch]")
     steps = (
         build_import_step("torch, onnxscript and transformers", "torch", SENTENCE_IMPORTS, also="transformers"),
@@ -87,6 +87,6 @@ def build_sentence_script(sentences: SentencePreprocessing, metric: Metric, inpu
             "When you submit the model, it gets the same attention mask.",
             SENTENCE_FORWARD.format(padding=sentences.padding, **scaling),
         ),
-        build_training_step(loss, FOLD_SCALE * is_number),
+        build_training_step(loss, FOLD_SCALE if is_number else ""),
     )
     return Script(steps, SETTINGS.format(pretrained=ENCODER, epochs=3, rate=1e-4))

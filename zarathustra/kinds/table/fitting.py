@@ -72,7 +72,7 @@ def fit_table(table: Table, inputs: Columns, target: Target, rules: EncodingOpti
     if not fitted:
         has_text = any(one.dtype == object and len(set(one[is_present(one)])) > 1 for one in inputs.values())
         advice = ". To learn from sentences, host a competition with --holdout, in which any model can enter"
-        raise refuse("no column is left to learn from" + advice * has_text, **notes)
+        raise refuse("no column is left to learn from" + (advice if has_text else ""), **notes)
     if rules.is_raw:
         raw = cast(tuple[RawColumn, ...], tuple(fitted))
         return RawPreprocessing(raw, Target(target.name, target.classes), table.decimal)
@@ -128,7 +128,9 @@ def _fit_raw_column(name: str, values: Array, rules: EncodingOptions) -> Sequenc
         is_numeric = name != rules.time and is_identifier(known)
         return [RawColumn(name, list_categories(known) if is_numeric else (), is_numeric=is_numeric)]
     categories = list_input_categories(known)
-    if len(categories) + (len(known) < len(values)) < 2:
+    has_missing = len(known) < len(values)
+    distinct_values = len(categories) + 1 if has_missing else len(categories)
+    if distinct_values < 2:
         return "constant"
     if is_mostly_unique(categories, known):
         return f"text with {len(categories):,} distinct values"

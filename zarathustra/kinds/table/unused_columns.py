@@ -31,5 +31,6 @@ def warn_about_unused_texts(table: Table, names: list[str]) -> list[str]:
         f"The text in {join_names(names)} is left out, because it has too many distinct values for a category. To let "
         "entrants use all columns, add --predictions: they then submit a file of predictions instead of a model."
     )
-    has_sentences = any(is_free_text(table.columns[name]) for name in names)
-    return [warning + " To learn from one text alone, --drop the other inputs." * has_sentences]
+    if any(is_free_text(table.columns[name]) for name in names):
+        warning += " To learn from one text alone, --drop the other inputs."
+    return [warning]

@@ -131,7 +131,8 @@ def _find_ceiling(instructions: Sequence[Instruction]) -> float | None:
 def _bind_behind(
     head: Step, limits: tuple[bool, float], memories: Mapping[Instruction, Value | Array | None], *arrays: Array
 ) -> Sequence[Call]:
-    own, end = len(head.values), len(arrays) - bool(head.workspace)
+    own = len(head.values)
+    end = len(arrays) - 1 if head.workspace else len(arrays)  # a workspace is the last array
     chain = _encode(memories, arrays[own:end])
     ending = Ending(*limits, chain, len(chain) if len(chain) > 1 else 0)
     return head.bind(*arrays[:own], *arrays[end:], ending=ending)

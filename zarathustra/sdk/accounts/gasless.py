@@ -136,7 +136,8 @@ async def send_funds(client: Client, token: Address, amount: Wei, to: Address) -
     if amount > (balance := balances.get(currency, Wei(0))):
         raise Invalid(Reason.LOW_BALANCE, f"the account has only {currency.format(balance)}")
     is_coin, cost = token == ZERO_ADDRESS, await fetch_max_cost(reader.rpc, gas_costs.PAYMENT)
-    if balances[ETH] - amount * is_coin < cost:
+    left_for_gas = balances[ETH] - amount if is_coin else balances[ETH]
+    if left_for_gas < cost:
         advice = "send less" if is_coin else f"first send that to {format_address(client.address)}"
         raise Invalid(Reason.LOW_BALANCE, f"the account needs up to {ETH.format(cost)} for gas: {advice}")
     if is_coin:

@@ -62,7 +62,8 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
         raise Invalid(Reason.BAD_SETTING, f"this network's minimum stake is {minimum}")
     balances = {account: await reader.market.fetch_balance(account) for account in keys.gas_accounts}
     transfers = {account: Wei(gas - held) for account, held in balances.items() if held < gas and (is_new or not held)}
-    uses = [gas_costs.OPERATOR] * is_new + [gas_costs.ETH_TRANSFER] * len(transfers)
+    registration = [gas_costs.OPERATOR] if is_new else []
+    uses = registration + [gas_costs.ETH_TRANSFER] * len(transfers)
     return Costs(stake if is_new else Wei(0), transfers, await fetch_max_cost(reader.rpc, *uses))
 
 

@@ -80,7 +80,9 @@ async def send_payments(client: Client, project_id: ProjectId, plan: FreeEntryPl
             paid.append(quote.url)
         except ZarathustraError as error:
             state = "has not confirmed your payment" if journals[quote.url].is_begun else "was not paid"
-            options = f"--entrants {plan.request.entrants}" + " --top-up" * plan.is_top_up
+            options = f"--entrants {plan.request.entrants}"
+            if plan.is_top_up:
+                options += " --top-up"
             advice = f"Run `zarathustra project pay-relayers {project_id} {options}`, which does not pay twice."
             notify(build_warning(f"{quote.url} {state}: {error.message}. {advice}"))
     if plan.is_top_up and len(paid) == len(chosen):

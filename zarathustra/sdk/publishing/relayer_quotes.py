@@ -108,15 +108,15 @@ class FreeEntryPlan:
     def describe(self) -> str:
         """Say whether entering will be free to the end, what that costs, and how to pay relayers above the limit."""
         advice = f" To change that, lower --entrants, wait for cheaper gas, or add\n{self.higher_limit}"
-        return self._describe_outcome() + advice * bool(self.higher_limit)
+        return self._describe_outcome() + (advice if self.higher_limit else "")
 
     def _describe_outcome(self) -> str:
         if self.accepted:
             entrants = max(quote.entrants or self.request.entrants for quote in self.accepted)
-            size = f"{entrants:,}{' more' * self.is_top_up} entrants"
+            size = f"{entrants:,} more entrants" if self.is_top_up else f"{entrants:,} entrants"
             size += " at today's gas price" if self.request.prize else ""
             cost = f", for about {size}. You pay {format_cost(self.cost)}, which is not refunded" if self.cost else ""
-            risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
+            risk = " There is no second relayer to take over if this one fails." if len(self.accepted) == 1 else ""
             if len({quote.address for quote in self.accepted}) < len(self.accepted):
                 risk = " Two relayers name the same account: the network file lists one twice, or one of them lies."
             if all(quote.lacks_time for quote in self.accepted):

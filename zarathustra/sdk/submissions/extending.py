@@ -155,4 +155,4 @@ async def extend(
         if error.details.get("error") == "BondNeeded":
             raise Invalid(Reason.BAD_ARGUMENT, f"{rule}: buy fewer now, and the rest with --add-bond") from error
         raise
-    return token.format(amount) + f" and a further bond of {bond}" * needs_bond
+    return f"{token.format(amount)} and a further bond of {bond}" if needs_bond else token.format(amount)

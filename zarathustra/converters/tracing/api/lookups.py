@@ -219,8 +219,12 @@ def get_dummies(data: Block, prefix: Any = None, *, columns: Sequence[Any] | Non
     empty = pd.get_dummies(typed.iloc[:, 0] if data.is_flat else typed, prefix, **options)
     symbols = []
     for choice in choices.values():
-        codes = [*range(len(choice.dtype.categories)), *[-1] * bool(options.get("dummy_na"))]
-        for code in codes[bool(options.get("drop_first")) :]:
+        codes = list(range(len(choice.dtype.categories)))
+        if options.get("dummy_na"):
+            codes.append(-1)  # pandas' code for a missing value
+        if options.get("drop_first"):
+            codes = codes[1:]
+        for code in codes:
             symbols.append(tabulate(lambda x, code=code: (x.cat.codes == code).astype(empty.dtypes.iloc[0]), choice))
     kept = [column for column in data.list_columns() if column.names[0] not in choices]
     return join_blocks([*kept, Block(tuple(symbols), tuple(empty.columns))])

@@ -40,9 +40,10 @@ def iterate_rows(x: Block) -> Iterator[Any]:
 
 @traces("itertuples")
 def iterate_tuples(x: Block, index: bool = True) -> Iterator[Any]:
-    kind = namedtuple("Pandas", ["Index"] * index + list(map(str, x.names)), rename=True)  # type: ignore[misc]
+    index_field = {"Index": None} if index else {}
+    kind = namedtuple("Pandas", [*index_field, *map(str, x.names)], rename=True)  # type: ignore[misc]
     cells = to_cells(x).list_columns()
-    return _start_loop(lambda: kind(*[None] * index, *wrap(cells)), has_numpy_cells=False)
+    return _start_loop(lambda: kind(*index_field.values(), *wrap(cells)), has_numpy_cells=False)
 
 
 def _start_loop(build_item: Callable[[], Any], *, has_numpy_cells: bool) -> Iterator[Any]:

@@ -56,8 +56,11 @@ def _call_on_text(method: str, x: Block, *args: Any, **options: Any) -> Block:
 
 def _keep_parts(method: str, text: Text, real: Callable[[Series], Any], args: Sequence[Any]) -> Symbol | None:
     """Apply a method that needs no table of the text's values, or return None."""
-    if method in ("__getitem__", "slice") and args:
-        return texts.slice_text(text, args[0] if method == "__getitem__" else slice(*args, *[None] * (len(args) == 1)))
+    if method == "__getitem__" and args:
+        return texts.slice_text(text, args[0])
+    if method == "slice" and args:
+        is_start_only = len(args) == 1  # Python's `slice` would take a single argument as the end
+        return texts.slice_text(text, slice(args[0], None) if is_start_only else slice(*args))
     return texts.rewrite_number(text, real) if method in ("zfill", "strip", "lower") else None
 
 

@@ -1,7 +1,8 @@
 """A web server for a folder of hosted files, which can redirect, ignore ranges and cut connections."""
 
 import asyncio
-from collections.abc import AsyncIterator
+import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,7 +17,8 @@ SIGNATURE = "key=a%2Fb%3D"  # a client that quotes it again is refused
 class FileServer:
     """Serves `folder` at `url`, through a redirect to a signed URL. `requests` has each file's name and range.
 
-    While `cuts` is positive, a response ends after `cut_after` bytes, once `may_cut` is set.
+    While `cuts` is positive, a response ends after `cut_after` bytes, once `may_cut` is set. If `intercept` returns
+    a response, it replaces the file's.
     """
 
     folder: Path
@@ -26,6 +28,7 @@ class FileServer:
     cut_after: int = 1_000
     may_cut: asyncio.Event = field(default_factory=asyncio.Event)
     requests: list[tuple[str, str]] = field(default_factory=list)
+    intercept: Callable[[web.Request, bytes], Awaitable[web.StreamResponse | None]] | None = None
 
     async def redirect(self, request: web.Request) -> web.Response:
         return web.Response(status=302, headers={"Location": f"/blobs/{request.match_info['name']}?{SIGNATURE}"})
@@ -36,6 +39,8 @@ class FileServer:
         if not path.exists() or not request.raw_path.endswith(SIGNATURE):
             return web.Response(status=404)
         content, response = path.read_bytes(), web.StreamResponse()
+        if self.intercept and (replacement := await self.intercept(request, content)) is not None:
+            return replacement
         if self.has_ranges and "Range" in request.headers:
             start, stop, _ = request.http_range.indices(len(content))
             response.set_status(206)
@@ -56,9 +61,11 @@ class FileServer:
 
 
 @asynccontextmanager
-async def serve_folder(folder: Path) -> AsyncIterator[FileServer]:
+async def serve_folder(folder: Path, tls: ssl.SSLContext | None = None) -> AsyncIterator[FileServer]:
     files, app = FileServer(folder), web.Application()
     app.add_routes([web.get("/resolve/main/{name}", files.redirect), web.get("/blobs/{name}", files.send)])
-    async with TestServer(app) as server:
+    server = TestServer(app)
+    await server.start_server(ssl=tls)
+    async with server:
         files.url = str(server.make_url("/resolve/main"))
         yield files

@@ -104,12 +104,12 @@ def sync_folder(folder: Path) -> None:
 
 
 @contextmanager
-def lock_folder(folder: Path) -> Iterator[None]:
+def lock_folder(folder: Path, *, waits: bool = True) -> Iterator[None]:
     """Hold an exclusive inter-process lock on a folder. Does nothing on file systems without locks, such as NFS.
 
-    The lock is released automatically if the process exits.
+    The lock is released automatically if the process exits. Unless it `waits`, a taken lock raises BlockingIOError.
     """
-    descriptor = _open_lock(folder)
+    descriptor = _open_lock(folder, waits)
     try:
         yield
     finally:
@@ -119,20 +119,28 @@ def lock_folder(folder: Path) -> Iterator[None]:
 if sys.platform == "win32":
     import msvcrt
 
-    def _open_lock(folder: Path) -> int:
+    def _open_lock(folder: Path, waits: bool) -> int:
         """Lock a file inside the folder, as Windows cannot lock folders. Retries after each ten-second timeout."""
         descriptor = os.open(folder / ".lock", os.O_CREAT | os.O_RDWR)
         while True:
             with suppress(OSError):
-                msvcrt.locking(descriptor, msvcrt.LK_LOCK, 1)
+                msvcrt.locking(descriptor, msvcrt.LK_LOCK if waits else msvcrt.LK_NBLCK, 1)
                 return descriptor
+            if not waits:
+                os.close(descriptor)
+                raise BlockingIOError
 
 else:
 
-    def _open_lock(folder: Path) -> int:
+    def _open_lock(folder: Path, waits: bool) -> int:
         import fcntl
 
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-        with suppress(OSError):
-            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX if waits else fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            os.close(descriptor)
+            raise
+        except OSError:  # this file system has no locks
+            pass
         return descriptor

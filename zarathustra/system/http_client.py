@@ -1,6 +1,6 @@
 """The HTTP client of all commands and services, with timeouts, retries, size limits and the SSRF guard.
 
-It follows no redirects, keeps no cookies, ignores proxy variables, and decompresses nothing unless it is told to.
+It follows no redirects and keeps no cookies. It uses no proxy and decompresses nothing unless it is told to.
 """
 
 import asyncio
@@ -25,6 +25,7 @@ from yarl import URL
 
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.ssrf import IpNetwork, is_allowed_host
+from zarathustra.system.proxies import Proxy
 
 RETRY_BACKOFF: Final = Backoff(0.5, 30.0)
 TRANSIENT_STATUSES: Final = frozenset({408, 429, 502, 503, 504})
@@ -33,6 +34,8 @@ JSON_HEADERS: Final = {"Content-Type": "application/json"}
 MAX_CAUSE: Final = 200
 MAX_MESSAGE: Final = 300
 MAX_LOOKUPS: Final = 512  # more than there can be gateways; threads start only when needed
+LOOKUP_SECONDS: Final = 5.0  # for a name that the proxy will resolve again
+INTRANET_SUFFIXES: Final = (".internal", ".local", ".localdomain", ".home.arpa")
 # A connection is idle during an evaluation or a long poll. TCP keepalive detects a dead host within 25 s.
 KEEPALIVE: Final = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 
@@ -48,6 +51,30 @@ class AddressGuard:
 
     may_be_local: bool = False
     networks: Sequence[IpNetwork] = ()
+
+    def allows(self, address: str) -> bool:
+        return is_allowed_host(address, may_be_local=self.may_be_local, networks=self.networks)
+
+    async def allows_name(self, host: str) -> bool:
+        """Check a host that a proxy will connect to, as far as this machine can: the proxy may resolve it otherwise."""
+        name = host.lower().rstrip(".")
+        if f".{name}".endswith(".localhost"):
+            return self.may_be_local
+        if ":" in name:  # IPv6
+            return self.allows(name)
+        if not re.fullmatch(r"[a-z0-9._-]+", name):  # the proxy might decode it to a private address
+            return False
+        with suppress(OSError, ValueError):  # this also reads IPv4 in forms such as 2130706433 and 0x7f.1
+            return self.allows(socket.inet_ntoa(socket.inet_aton(name)))
+        resolver = IsolatedResolver()
+        try:
+            async with asyncio.timeout(LOOKUP_SECONDS):
+                return all(self.allows(found["host"]) for found in await resolver.resolve(host, 0, socket.AF_UNSPEC))
+        except (OSError, ValueError):  # in many companies, only the proxy can resolve outside names
+            is_intranet = "." not in name or name.endswith(INTRANET_SUFFIXES)
+            return not is_intranet or self.may_be_local or bool(self.networks)
+        finally:
+            await resolver.close()
 
 
 @dataclass(frozen=True)
@@ -67,6 +94,7 @@ class Options(TypedDict, total=False):
     body: Body | None
     seconds: float | None  # replaces the client's total time limit
     expect100: bool
+    proxy: Proxy | None  # a guard would then see only the proxy's address; use `AddressGuard.allows_name`
     on_bytes: Callable[[int], None]  # told the size of each piece of the response that `request` reads
 
 
@@ -197,6 +225,9 @@ class HttpClient:
         """Send a request once, and yield the unread response. Raises HttpError, also while the body is being read."""
         if self._session is None:
             raise RuntimeError("the client is not open: use it as an async context manager")
+        headers, proxy = options.get("headers"), options.get("proxy")
+        if proxy and URL(url).scheme == "http":  # in a tunnel for HTTPS, the server would get the proxy's password
+            headers = {**(headers or {}), **proxy.headers}
         try:
             async with (
                 asyncio.timeout(options.get("seconds", self._timeouts.total)),
@@ -204,7 +235,9 @@ class HttpClient:
                     method,
                     url,
                     params=options.get("query"),
-                    headers=options.get("headers"),
+                    headers=headers,
+                    proxy=proxy.url if proxy else None,
+                    proxy_headers=proxy.headers if proxy else None,  # for CONNECT
                     data=options.get("body"),
                     expect100=options.get("expect100", False),
                     allow_redirects=False,
@@ -230,7 +263,7 @@ class HttpClient:
 def open_socket(guard: AddressGuard | None, stall: float | None, target: aiohttp.AddrInfoType) -> socket.socket:
     """Create the socket for a resolved address. Raises PermissionError if the guard forbids it."""
     family, kind, protocol, _name, address = target
-    if guard and not is_allowed_host(str(address[0]), may_be_local=guard.may_be_local, networks=guard.networks):
+    if guard and not guard.allows(str(address[0])):
         raise PermissionError(errno.EACCES, f"{address[0]} is not a public address")
     opened = socket.socket(family, kind, protocol)
     opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)

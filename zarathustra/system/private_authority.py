@@ -7,7 +7,7 @@ library ignores it, and sends our IPFS uploads, traces and chat messages.
 import os
 import ssl
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -16,6 +16,7 @@ import certifi
 
 AUTHORITY_VARIABLE: Final = "SSL_CERT_FILE"
 BUNDLE_VARIABLE: Final = "REQUESTS_CA_BUNDLE"  # it replaces the public authorities, so its file must include them
+USER_VARIABLES: Final = (AUTHORITY_VARIABLE, BUNDLE_VARIABLE, "CURL_CA_BUNDLE")
 
 
 def build_context(authority: bytes | None) -> ssl.SSLContext:
@@ -28,6 +29,22 @@ def build_context(authority: bytes | None) -> ssl.SSLContext:
         with tempfile.TemporaryDirectory() as folder:  # `cadata` rejects some files that SSL_CERT_FILE may name
             (file := Path(folder, "authority.pem")).write_bytes(authority)
             context.load_verify_locations(file)
+    return context
+
+
+def build_user_context(warn: Callable[[str], None]) -> ssl.SSLContext | None:
+    """Return a TLS context that also trusts the files that the user has set for pip or curl. None means the default."""
+    if not (variables := [name for name in USER_VARIABLES if os.environ.get(name)]):
+        return None
+    context = ssl.create_default_context()
+    for name in variables:
+        try:
+            if Path(path := os.environ[name]).is_dir():
+                context.load_verify_locations(capath=path)
+            else:
+                context.load_verify_locations(path)
+        except OSError:  # includes ssl.SSLError
+            warn(f"{name} is ignored, because it does not name a readable file of PEM certificates.")
     return context
 
 

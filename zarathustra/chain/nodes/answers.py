@@ -144,7 +144,7 @@ def parse_retry_after(text: str | None, date: str) -> float | None:
         return None
     try:
         seconds = float(text) if text.strip().isdigit() else _seconds_between(date, text)
-    except (ValueError, TypeError):  # TypeError: only one of the two dates has a time zone
+    except (ValueError, OverflowError, TypeError):  # TypeError: only one of the two dates has a time zone
         return None
     return min(max(seconds, 0.0), MAX_RETRY_AFTER_S)
 

@@ -156,7 +156,7 @@ def _require_room(staged: Path, rows: int, row_bytes: int, file_rows: int) -> No
         raise Invalid(Reason.BAD_DATA, f"an index can list {most:,} such training rows, not {rows:,}: pass fewer")
     if (size := rows * row_bytes) > (free := shutil.disk_usage(staged).free):
         why = f"the training rows to host need {format_size(size)}, but the disk has only {format_size(free)} free"
-        raise Invalid(Reason.OVERSIZE, why, path=staged.parent.parent)
+        raise Invalid(Reason.OVERSIZE, f"{why}. Make room", path=staged.parent.parent).with_own_remedy()
 
 
 def _describe_files(folder: Path, job: Job, given: int, hosted: HostedRows | None) -> dict[str, str]:
@@ -164,8 +164,10 @@ def _describe_files(folder: Path, job: Job, given: int, hosted: HostedRows | Non
     if unlabelled := given - (hosted.rows if hosted else 0):
         notes[f"without {job.pipeline.targets[0]} (hosted)"] = f"{unlabelled:,} left out"
     if hosted:
-        upload = f"upload the files in {locate_hosted_folder(folder).name} to {job.module_options.hosted_at}"
-        notes["to host"] = f"{hosted.describe()}. Before you publish, {upload}"
+        name = locate_hosted_folder(folder).name
+        caution = f"Never serve or upload the parent folder of {name}, because it has the hidden test set"
+        upload = f"upload the files in {name} to {job.module_options.hosted_at}"
+        notes["to host"] = f"{hosted.describe()}. {caution}. Before you publish, {upload}"
     return notes
 
 

@@ -1,45 +1,36 @@
 """Downloads and checks the files of training rows on a host's own server. The host is untrusted, and so is its URL."""
 
 import asyncio
-import re
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+import time
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from hashlib import file_digest
-from http import HTTPStatus
+from hashlib import file_digest, sha256
 from pathlib import Path
-from typing import BinaryIO, Final, TypeVar
+from typing import BinaryIO, Final
 
-from aiohttp import ClientResponse
 from yarl import URL
 
-from zarathustra.core.backoff import Backoff
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import translate_write_error
+from zarathustra.core.ssrf import PRIVATE_NETWORKS
+from zarathustra.files.user_files import translate_write_error, write_file
 from zarathustra.formats.hosted_rows import LINK, MAX_INDEX_BYTES, HostedFile, HostedRows, Index, parse_index
 from zarathustra.formats.metadata import WEB_SCHEMES, Metadata
 from zarathustra.sdk.network.config import Network
-from zarathustra.system.http_client import (
-    RETRY_BACKOFF,
-    TRANSIENT_STATUSES,
-    AddressGuard,
-    HttpClient,
-    HttpError,
-    Timeouts,
-)
-
-T = TypeVar("T")
+from zarathustra.sdk.projects.hosted_requests import Body, HostClient, open_host_client, reject_web_page
+from zarathustra.sdk.projects.hosted_retries import MIN_BYTES, RetryPolicy, Throttled
+from zarathustra.system.cache_folder import find_cache_folder
+from zarathustra.system.http_client import RETRY_BACKOFF, AddressGuard
 
 STALL_SECONDS: Final = 60.0
-MAX_REDIRECTS: Final = 10
-MAX_TRIES: Final = 7  # in a row that get no further; they span half a minute
+INDEX_SECONDS: Final = 300.0  # its size is not declared, so the minimum speed alone would allow hours
 CONCURRENT_CHECKS: Final = 8
-REDIRECTS: Final = frozenset({301, 302, 303, 307, 308})
-CONTENT_RANGE: Final = re.compile(r"bytes ([0-9]{1,18})-[0-9]{1,18}/([0-9]{1,18})")
+REMEMBERED_CHECK_SECONDS: Final = 86_400
 PARTIAL_SUFFIX: Final = ".part"
 OTHER_CONTENT: Final = "the host serves another file than the one whose hash was published"
+NO_SIZES: Final = "The server of the training rows does not give file sizes, so the check has to read the files."
 HOW_TO_HOST: Final = (
     "Upload all files that `create_competition` wrote for `hosted_at`, so that each downloads from that URL without a "
     f'sign-in. If the URL is wrong, correct the link "{LINK}" in metadata.json'
@@ -50,27 +41,38 @@ HOW_TO_HOST: Final = (
 class HostedFolder:
     """The folder at which a project's metadata says that its hosted rows are."""
 
-    http: HttpClient
+    client: HostClient
     index_url: URL
     declared: HostedRows
-    backoff: Backoff = RETRY_BACKOFF
+    retries: RetryPolicy
 
     async def fetch_index(self) -> tuple[Index, bytes]:
         """Return the verified index and its file. Raises Retry or Invalid."""
-        content = await self._retry(self._read_index)
+        content = await self.retries.run(self._read_index)
+        reject_web_page(content, self.index_url)
         try:
             return parse_index(content, self.declared), content
         except Invalid as error:
             raise Invalid(error.reason, error.message, url=self.index_url) from error
 
-    async def check_file(self, file: HostedFile) -> None:
-        """Raise Retry or Invalid unless the server offers a file of this name and size. It is not downloaded."""
+    async def check_files(self, files: Sequence[HostedFile], checked: set[str]) -> None:
+        """Raise Retry or Invalid unless the server offers these files. It skips the names in `checked`, and adds to it.
 
-        async def request_first_byte() -> None:  # a signed redirect may allow only GET
-            async with self._open(self._locate(file), "bytes=0-0") as response:
-                self._read_offset(response, file)
+        A file is read only if the server does not give its size.
+        """
+        pending, batch_size = [file for file in reversed(files) if file.name not in checked], CONCURRENT_CHECKS
 
-        await self._retry(request_first_byte)
+        async def check_pending() -> None:
+            nonlocal batch_size
+            while batch := pending[-batch_size:]:
+                failures = await asyncio.gather(*map(self._check_file, batch), return_exceptions=True)
+                checked.update(file.name for file, failure in zip(batch, failures, strict=True) if failure is None)
+                pending[-batch_size:] = [file for file in batch if file.name not in checked]
+                if any(failures):
+                    batch_size = 1  # under a rate limit, concurrent requests would only be refused together
+                    raise max(filter(None, failures), key=_rank_failure)
+
+        await self.retries.run(check_pending, lambda: len(checked) * MIN_BYTES)  # every checked file is progress
 
     async def download(self, file: HostedFile, folder: Path, on_size: Callable[[int], None] = lambda _: None) -> Path:
         """Download a file unless the folder has it, and continue a partial one. It gets its name only once verified.
@@ -85,7 +87,7 @@ class HostedFolder:
             # A crash can have damaged the part that an earlier run left, so that one gets a fresh start.
             for _attempt in range(2 if draft.exists() else 1):
                 with draft.open("ab") as output:
-                    await self._retry(partial(self._append, file, output, on_size), output.tell)
+                    await self.retries.run(partial(self._append, file, output, on_size), output.tell)
                 if _has_content(draft, file):
                     return draft.replace(path)
                 draft.unlink()
@@ -96,67 +98,61 @@ class HostedFolder:
 
     async def _read_index(self) -> bytes:
         content = bytearray()
-        async with self._open(self.index_url) as response:
-            while len(content) <= MAX_INDEX_BYTES and (piece := await response.content.readany()):
-                content += piece
+        try:
+            async with asyncio.timeout(INDEX_SECONDS), self.client.open(self.index_url) as body:
+                while len(content) <= MAX_INDEX_BYTES and (piece := await anext(body.pieces, b"")):
+                    content += piece
+        except TimeoutError as error:
+            why = f"the index of the hosted rows has not arrived within {INDEX_SECONDS:g} seconds"
+            raise Retry(Reason.UNAVAILABLE, why, url=self.index_url) from error
         return bytes(content)
 
-    async def _append(self, file: HostedFile, output: BinaryIO, on_size: Callable[[int], None]) -> None:
-        if output.tell() >= file.size:
-            return
-        async with self._open(self._locate(file), f"bytes={output.tell()}-") as response:
-            offset = self._read_offset(response, file)  # 0 if the server ignores ranges
-            if offset > output.tell():
-                raise Invalid(Reason.UNAVAILABLE, "the host sends another part of the file than the requested one")
-            output.truncate(output.seek(offset))
-            while output.tell() <= file.size and (piece := await response.content.readany()):
-                with translate_write_error(Path(output.name)):  # or a full disk would pass for a network failure
-                    output.write(piece)
-                on_size(min(output.tell(), file.size))
-        if output.tell() < file.size:
-            raise Retry(Reason.UNAVAILABLE, "the host sends only a part of the file", url=self._locate(file))
+    async def _check_file(self, file: HostedFile) -> None:
+        # The last byte shows the size even if the headers do not. HEAD will not do: a signed URL may allow only GET.
+        async with self.client.open(self._locate(file), file.size - 1) as body:
+            if body.file_size is not None:
+                self._require_size(file, body.file_size)
+                return
+            size, digest = body.offset, sha256()
+            async for piece in self._read_file(file, body):
+                size += len(piece)
+                digest.update(piece)
+                if size - body.offset > MIN_BYTES:
+                    self.client.warn_once(NO_SIZES)
+        if size < file.size:
+            self._require_size(file, size)
+        if size > file.size or (body.offset == 0 and digest.hexdigest() != file.sha256):
+            raise Invalid(Reason.CID_MISMATCH, OTHER_CONTENT, url=self._locate(file))
 
-    def _read_offset(self, response: ClientResponse, file: HostedFile) -> int:
-        """Return where in the file a response starts. Raises Invalid if its headers show another size."""
-        offset, size = 0, response.content_length
-        if response.status == HTTPStatus.PARTIAL_CONTENT:
-            found = CONTENT_RANGE.fullmatch(response.headers.get("Content-Range", ""))
-            offset, size = (int(found[1]), int(found[2])) if found else (0, None)
-        if size not in (None, file.size):
+    async def _append(self, file: HostedFile, output: BinaryIO, on_size: Callable[[int], None]) -> None:
+        # A server may send less than the requested range, which is no failure.
+        while (start := output.tell()) < file.size:
+            async with self.client.open(self._locate(file), start) as body:
+                if body.file_size is not None:
+                    self._require_size(file, body.file_size)
+                position = body.offset  # 0 if the server ignores ranges
+                async for piece in self._read_file(file, body):
+                    with translate_write_error(Path(output.name)):  # or a full disk would pass for a network failure
+                        if position < output.tell():
+                            output.truncate(output.seek(position))
+                        position += output.write(piece)
+                    on_size(min(position, file.size))
+            if output.tell() < min(start + MIN_BYTES, file.size):
+                raise Retry(Reason.UNAVAILABLE, "the host sends only a part of the file", url=self._locate(file))
+
+    async def _read_file(self, file: HostedFile, body: Body) -> AsyncIterator[bytes]:
+        """Yield a body's pieces until they exceed the file's size. Raises Invalid for a web page."""
+        position = body.offset
+        while position <= file.size and (piece := await anext(body.pieces, b"")):
+            if position == 0:
+                reject_web_page(piece, self._locate(file))
+            position += len(piece)
+            yield piece
+
+    def _require_size(self, file: HostedFile, size: int) -> None:
+        if size != file.size:
             why = f"{OTHER_CONTENT}, with {size:,} instead of {file.size:,} bytes"
             raise Invalid(Reason.CID_MISMATCH, why, url=self._locate(file))
-        return offset
-
-    @asynccontextmanager
-    async def _open(self, url: URL, byte_range: str = "") -> AsyncIterator[ClientResponse]:
-        """Yield a successful response. The guard checks the address behind each redirect. Raises Retry or Invalid."""
-        location, headers = url, {"Range": byte_range} if byte_range else None
-        try:
-            for _redirect in range(MAX_REDIRECTS + 1):
-                async with self.http.stream("GET", location, headers=headers) as response:
-                    if response.status not in REDIRECTS:
-                        _require_success(response.status, url)
-                        yield response
-                        return
-                    # A signed URL must not be quoted again.
-                    location = location.join(URL(response.headers.get("Location", ""), encoded=True))
-        except HttpError as error:
-            failure = Retry if error.is_transient else Invalid
-            raise failure(Reason.UNAVAILABLE, "cannot download the hosted rows", url=url, cause=error.cause) from error
-        raise Invalid(Reason.UNAVAILABLE, "the host of the training rows redirects without end", url=url)
-
-    async def _retry(self, attempt: Callable[[], Awaitable[T]], get_size: Callable[[], int] = lambda: 0) -> T:
-        """Repeat an attempt after temporary failures, for as long as a download gets further than ever before."""
-        failures, largest = 0, get_size()
-        while True:
-            try:
-                return await attempt()
-            except Retry:
-                failures = 0 if get_size() > largest else failures + 1
-                largest = max(largest, get_size())
-                if failures >= MAX_TRIES:
-                    raise
-            await asyncio.sleep(self.backoff.compute_delay(failures))
 
 
 @asynccontextmanager
@@ -167,11 +163,12 @@ async def open_hosted_folder(metadata: Metadata, network: Network) -> AsyncItera
         url = URL(link)
     except ValueError:
         url = URL()
-    if declared is None or url.scheme not in WEB_SCHEMES:
+    if declared is None or url.scheme not in WEB_SCHEMES or not url.host:
         raise Invalid(Reason.UNAVAILABLE, f'the project\'s metadata has no valid link "{LINK}"')
-    guard = AddressGuard(network.allows_local_gateways, network.private_ranges)
-    async with HttpClient(Timeouts(stall=STALL_SECONDS), guard=guard) as http:
-        yield HostedFolder(http, url, declared, RETRY_BACKOFF)
+    # Unlike `network.private_ranges`, this excludes loopback, where a host could reach the user's own programs.
+    guard = AddressGuard(network.allows_local_gateways, PRIVATE_NETWORKS if network.is_private else ())
+    async with open_host_client(guard, STALL_SECONDS) as client:
+        yield HostedFolder(client, url, declared, RetryPolicy(RETRY_BACKOFF, STALL_SECONDS))
 
 
 async def validate_hosted_rows(metadata: Metadata, network: Network) -> None:
@@ -181,19 +178,45 @@ async def validate_hosted_rows(metadata: Metadata, network: Network) -> None:
     try:
         async with open_hosted_folder(metadata, network) as folder:
             index, _ = await folder.fetch_index()
-            files = [*index.files, index.hashes]
-            for start in range(0, len(files), CONCURRENT_CHECKS):
-                checks = map(folder.check_file, files[start : start + CONCURRENT_CHECKS])
-                for failure in filter(None, await asyncio.gather(*checks, return_exceptions=True)):
-                    raise failure
+            with _remember_checks(folder.index_url) as checked:
+                await folder.check_files([*index.files, index.hashes], checked)
+    except Retry as error:
+        raise add_advice(error, "Repeat the command later to continue the check") from error
     except Invalid as error:
-        raise Invalid(error.reason, f"{error.message}. {HOW_TO_HOST}", **error.details) from error
+        if error.has_own_remedy:
+            raise
+        raise add_advice(error, HOW_TO_HOST) from error
 
 
-def _require_success(status: int, url: URL) -> None:
-    if status not in (HTTPStatus.OK, HTTPStatus.PARTIAL_CONTENT):
-        failure = Retry if status in TRANSIENT_STATUSES or status >= HTTPStatus.INTERNAL_SERVER_ERROR else Invalid
-        raise failure(Reason.UNAVAILABLE, "the host does not serve a file of the training rows", url=url, status=status)
+def add_advice(error: ZarathustraError, advice: str) -> ZarathustraError:
+    """Return the error with a remedy, which replaces its reason's general advice about IPFS."""
+    failure = Retry if isinstance(error, Retry) else Invalid
+    return failure(error.reason, f"{error.message}. {advice}", **error.details).with_own_remedy()
+
+
+@contextmanager
+def _remember_checks(index_url: URL) -> Iterator[set[str]]:
+    """Yield the names that a recent unfinished check has passed, or a strict rate limit would never let one finish."""
+    checked: set[str] = set()
+    if (cache := find_cache_folder("hosted-rows")) is None:
+        yield checked
+        return
+    path = cache / sha256(str(index_url).encode()).hexdigest()
+    with suppress(OSError, ValueError):
+        if time.time() - path.stat().st_mtime < REMEMBERED_CHECK_SECONDS:
+            checked.update(path.read_text().split())
+        path.unlink()
+    try:
+        yield checked
+    except (Retry, asyncio.CancelledError):  # after an Invalid, the owner uploads again, so all files need a new check
+        with suppress(Invalid):
+            write_file(path, "\n".join(checked).encode())
+        raise
+
+
+def _rank_failure(failure: BaseException) -> tuple[bool, float]:
+    """Rank a permanent failure highest, and then the longest wait that the server asks for."""
+    return not isinstance(failure, Retry), failure.seconds if isinstance(failure, Throttled) else -1
 
 
 def _has_content(path: Path, file: HostedFile) -> bool:

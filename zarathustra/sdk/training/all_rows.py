@@ -1,25 +1,26 @@
 """Hosted training rows in an entrant's folder, which `project pull --all-rows` downloads and `ModuleRows` reads."""
 
 import shutil
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 import numpy as np
 
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays
 from zarathustra.files.arrays import map_array_file
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.user_files import read_file, translate_write_error, write_file
 from zarathustra.formats.evaluators.data_set import EVALUATOR_9_DTYPES
 from zarathustra.formats.hosted_rows import MAX_INDEX_BYTES, HostedFile, HostedRows, Index, format_size, parse_index
 from zarathustra.formats.metadata import Metadata
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.folder import locate_hosted_folder
-from zarathustra.sdk.projects.hosted_files import PARTIAL_SUFFIX, HostedFolder, open_hosted_folder
+from zarathustra.sdk.projects.hosted_files import PARTIAL_SUFFIX, HostedFolder, add_advice, open_hosted_folder
+from zarathustra.system.atomic_files import lock_folder
 from zarathustra.telemetry.progress import Transfer, track_transfer
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -32,19 +33,44 @@ async def download_hosted_rows(
 ) -> Path:
     """Download and verify the files that a pulled folder lacks, and return their folder. Raises Invalid or Retry."""
     target = folder / FOLDER
-    async with open_hosted_folder(metadata, network) as hosted:
-        if (index := _find_index(target, hosted.declared)) is None:
-            index, content = await hosted.fetch_index()
-            write_file(target / hosted.declared.index_name, content)
-        _require_disk_space(target, index)
-        report(f"downloading {hosted.declared.describe()} from {hosted.index_url.host}")
+    with _lock_download(target):
         try:
-            with track_transfer("Downloading", index.size) as transfer:
-                await _download_files(hosted, index, target, transfer, report)
-        except Retry as error:
-            why = f"{error.message}. Repeat the command to continue"
-            raise Retry(error.reason, why, **error.details) from error
+            async with open_hosted_folder(metadata, network) as hosted:
+                if (index := _find_index(target, hosted.declared)) is None:
+                    index, content = await hosted.fetch_index()
+                    write_file(target / hosted.declared.index_name, content)
+                _require_disk_space(target, index)
+                report(f"downloading {hosted.declared.describe()} from {hosted.index_url.host}")
+                with track_transfer("Downloading", index.size) as transfer:
+                    await _download_files(hosted, index, target, transfer, report)
+        except (Retry, Invalid) as error:
+            if "path" in error.details:  # the user's own disk has failed
+                raise
+            raise add_advice(error, _describe_remedy(error, target)) from error
     return target
+
+
+@contextmanager
+def _lock_download(target: Path) -> Iterator[None]:
+    """Keep a second download from appending to the same partial files. Raises Retry if another one is running."""
+    with ExitStack() as stack:
+        with translate_write_error(target):
+            target.mkdir(parents=True, exist_ok=True)
+            try:
+                stack.enter_context(lock_folder(target, waits=False))
+            except BlockingIOError as error:
+                why = "another pull is downloading the training rows into this folder. Wait for it to end, or stop it"
+                raise Retry(Reason.UNAVAILABLE, why, path=target).with_own_remedy() from error
+        yield
+
+
+def _describe_remedy(error: ZarathustraError, target: Path) -> str:
+    by_hand = f"copy the index and its files into {target} by hand"
+    if isinstance(error, Retry):
+        return f"Repeat the command to continue, or {by_hand}"
+    if error.has_own_remedy:
+        return f"You can also {by_hand}"
+    return f"Ask the competition's host to fix this. If you can get the rows in another way, {by_hand}"
 
 
 async def _download_files(
@@ -76,7 +102,7 @@ def _require_disk_space(target: Path, index: Index) -> None:
     needed = index.size - sum(path.stat().st_size for path in paths if path.exists())
     if needed > (free := shutil.disk_usage(target).free):
         why = f"the training rows need {format_size(needed)} more, but the disk has only {format_size(free)} free"
-        raise Invalid(Reason.OVERSIZE, why, path=target)
+        raise Invalid(Reason.OVERSIZE, f"{why}. Make room, or pull to another disk", path=target).with_own_remedy()
 
 
 class DownloadedRows:
@@ -100,14 +126,23 @@ class DownloadedRows:
         if not self._paths:
             return {name: values[rows] for name, values in self._published.items()}
         numbers = self._to_numbers(rows)
-        parts = np.searchsorted(self._starts, numbers, side="right") - 1
-        pieces = [self._read(part, numbers[parts == part]) for part in np.unique(parts)] or [self._read(0, numbers)]
-        order = np.argsort(np.argsort(parts, kind="stable"))
-        return {name: np.concatenate([piece[name] for piece in pieces])[order] for name in self._published}
+        order = None
+        if (numbers[1:] < numbers[:-1]).any():  # in ascending order, each file's rows are one run
+            numbers, order = np.unique(numbers, return_inverse=True)
+        parts, firsts = np.unique(np.searchsorted(self._starts, numbers, side="right") - 1, return_index=True)
+        runs = np.split(numbers, firsts[1:])
+        pieces = list(map(self._read, parts, runs)) or [self._read(0, numbers)]
+        if len(pieces) == 1:
+            columns = pieces[0]
+        else:
+            columns = {name: np.concatenate([piece[name] for piece in pieces]) for name in self._published}
+        return {name: columns[name] if order is None else columns[name][order] for name in self._published}
 
     def _to_numbers(self, rows: Array | slice) -> Array:
         count = len(self)
-        if isinstance(rows, slice) or rows.dtype.kind not in "iu":
+        if isinstance(rows, slice):
+            return np.arange(*rows.indices(count))
+        if rows.dtype.kind not in "iu":  # a mask, which has an entry for every row anyway
             return np.arange(count)[rows]
         if ((rows < -count) | (rows >= count)).any():
             raise IndexError(f"there are only {count:,} rows")

@@ -20,7 +20,9 @@ from zarathustra.files.weights import encode_weights
 from zarathustra.sdk.module_competitions.creation import write_module_competition
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.publishing.folders import fit_to_network, load_project, validate_unpaid
+from zarathustra.sdk.publishing.owner import change_metadata
 from zarathustra.sdk.training.starter_kit import pull_project
+from zarathustra.telemetry.user_warnings import print_warnings
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -121,9 +123,21 @@ async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(mar
         assert await pull_project(reader, contest.project_id, entry, all_rows=True) == [entry / "training"]
         assert (len(ModuleRows(entry).training), (entry / "train.py").read_text()) == (340, "edited")
 
+        metadata = (entry / "metadata.json").read_bytes()
+        notices.clear()
+        server.requests.clear()
+        await change_metadata(contest.owner, contest.project_id, metadata, notify=notices.append)
+        assert (notices, server.requests) == ([], [])
+        for moved in (metadata.replace(b"/resolve/main/", b"/elsewhere/"), metadata):
+            await change_metadata(contest.owner, contest.project_id, moved, notify=notices.append)
+        (warning,) = notices
+        assert "status=404" in warning.text
+
         await contest.warp((await contest.fetch()).deadline)
-        test = concatenate_rows([select_rows(training, slice(300)), build_rows(500, 2)])
-        draft = await create("second", build_rows(100, 3), test, after=contest.project_id)
+        test, warnings = concatenate_rows([select_rows(training, slice(300)), build_rows(500, 2)]), []
+        with print_warnings(warnings.append):
+            draft = await create("second", build_rows(100, 3), test, after=contest.project_id)
+        assert "from 127.0.0.1. That server sees your IP address." in warnings[0]
         assert f"300 repeat rows of competition {contest.project_id}" in draft.warnings[0]
         next(served.glob("*.hashes")).unlink()
         draft = await create("third", build_rows(100, 3), test, after=contest.project_id)

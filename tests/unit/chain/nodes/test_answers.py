@@ -108,6 +108,7 @@ def test_limit_errors_are_classified_as_rate_limits_or_refusals(error: Any, kind
         ("Wed, 21 Oct 2026 07:28:10 GMT", "", None),
         ("Wed, 21 Oct 2026 07:28:00 GMT", "Wed, 21 Oct 2026 07:28:10 GMT", 0.0),
         ("Wed, 21 Oct 2026 07:28:10", "Wed, 21 Oct 2026 07:28:00 GMT", None),
+        (f"Wed, 21 Oct {'9' * 30} 07:28:10 GMT", "Wed, 21 Oct 2026 07:28:00 GMT", None),
         ("soon", "Wed, 21 Oct 2026 07:28:00 GMT", None),
         (None, "", None),
     ],

@@ -70,6 +70,7 @@ def test_entrant_gets_every_training_row_once(tmp_path, data):
     about = draft.artefacts.spec.metadata
     assert (about.dataset.hosted.rows, about.links[LINK]) == (350, URL + about.dataset.hosted.index_name)
     assert draft.notes["to host"].endswith(f"upload the files in p.training to {URL}")
+    assert "parent folder of p.training, because it has the hidden test set" in draft.notes["to host"]
     rows = download(tmp_path)
     assert list_rows(rows[rows.training]) == list_rows(TRAIN)
     assert list_rows(rows[rows.validation]) == list_rows(VALIDATION)

@@ -1,7 +1,6 @@
 """Recognizes the evaluator of a text project, to which operators give no special meaning."""
 
 import re
-from collections.abc import Collection
 from typing import Final
 
 TEXT_TEST: Final = "TEXT_TEST"  # the evaluator's global name for its settings; see `sdk.text.runtime`
@@ -9,8 +8,3 @@ TEXT_TEST: Final = "TEXT_TEST"  # the evaluator's global name for its settings; 
 
 def has_text_tasks(evaluator: bytes) -> bool:
     return re.search(rb"(?m)^%b = _TextTest\(" % TEXT_TEST.encode(), evaluator) is not None
-
-
-def is_only_tokenizer(tensors: Collection[str]) -> bool:
-    """Return whether a data file's tensors are only a tokenizer's tables, which hold no task to memorize."""
-    return all(name.startswith("tokenizer.") for name in tensors)

@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import encode_data_set, to_array
 from zarathustra.files.user_files import read_file
 from zarathustra.formats.evaluators.data_set import read_arrays
-from zarathustra.formats.text_tasks import is_only_tokenizer
+from zarathustra.formats.public_rows import has_public_rows
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous.own_code import OwnFile, run_round
 from zarathustra.sdk.continuous.signature import Signature
@@ -45,7 +45,7 @@ def attach_data(file: OwnFile, data: object) -> OwnFile:
 
 def check_data(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> list[str]:
     """Warn that attached data can be memorized, and if the evaluator's result depends on a type that they lose."""
-    if not file.data or is_only_tokenizer(read_arrays(file.data)):
+    if not has_public_rows(file.data):
         return []
     lost = [
         f"data[{name!r}] ({dtype})" for name, dtype in file.original_types.items() if name not in file.restored_types

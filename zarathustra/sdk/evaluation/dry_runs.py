@@ -30,10 +30,11 @@ from zarathustra.formats.model_file import Usage, measure_usage
 from zarathustra.formats.module_state import ADAPTERS_NOTE
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_parameters_limit
+from zarathustra.formats.public_rows import has_public_rows
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.formats.text_tasks import has_text_tasks
-from zarathustra.formats.versions import find_level, has_goal, has_packages
+from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
@@ -237,14 +238,13 @@ async def _try_against_champion(
         champions = [round_score for champion, _ in pairs for round_score in champion.scores]
         noise = check_test_noise(project.params, compute_standard_error(sample, trial.rounds))
         warnings = (*warnings, *(check_rare_failures(champions, sample) or noise))
-    is_text = has_text_tasks(request.evaluator)
-    if is_text and pairs:
+    if pairs and has_text_tasks(request.evaluator):
         examples = await asyncio.to_thread(
             sample_completions, artefacts, request.challenger, is_trusted=not is_sandboxed
         )
         trial = replace(trial, examples=examples)
-    has_rows = bool(request.data) and not is_text and not has_packages(request.evaluator)
-    return replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if has_rows else ScoredOn.GENERATED, warnings=warnings)
+    scored_on = ScoredOn.PUBLIC_ROWS if has_public_rows(request.data) else ScoredOn.GENERATED
+    return replace(trial, scored_on=scored_on, warnings=warnings)
 
 
 def _warn_of_lost_bond(trial: Trial, bond: str, base: bytes) -> Trial:

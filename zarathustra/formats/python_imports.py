@@ -57,7 +57,11 @@ _REMEDIES: Final = {
     "random": "sample from the argument `rng`, which is a NumPy Generator, or create the project with a goal",
     **dict.fromkeys(("secrets", "uuid"), "sample from the argument `rng`, which is a NumPy Generator"),
     **dict.fromkeys(("torch", "jax", "tensorflow"), "compute with NumPy, because `model` takes and returns its arrays"),
-    **dict.fromkeys(("time", "datetime"), "remove it, because a score must not depend on the clock"),
+    "time": "remove it, because a score must not depend on the clock",
+    **dict.fromkeys(
+        ("datetime", "calendar"),
+        "to compute with dates, pass a goal and `packages=[]`. A score must not depend on the clock",
+    ),
     **dict.fromkeys(("os", "sys", "io", "pathlib", "pickle"), "operators run this file without access to any other"),
 }
 _DEFAULT_REMEDY: Final = (

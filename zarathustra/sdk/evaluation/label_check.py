@@ -299,7 +299,8 @@ def _read_as_other_classes(outputs: Array, targets: Array, preprocessing: Prepro
     np.add.at(confusion, classes, probabilities)
     order = _assign(confusion / np.sqrt(np.outer(confusion.sum(axis=1), confusion.sum(axis=0)).clip(1e-9)))
     if moved := [f"{names[column]} meant {names[code]}" for code, column in enumerate(order) if column != code]:
-        yield Reading(outputs[:, order], f"its {', '.join(moved[:4])}{' and so on' * (len(moved) > 4)}. {fix}")
+        rest = " and so on" if len(moved) > 4 else ""
+        yield Reading(outputs[:, order], f"its {', '.join(moved[:4])}{rest}. {fix}")
 
 
 def _read_in_another_order(outputs: Array, targets: Array, preprocessing: Preprocessing | None) -> Iterator[Reading]:

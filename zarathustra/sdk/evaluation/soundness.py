@@ -90,7 +90,7 @@ async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun]
     inputs, losses = set(), set()
     for seed in SEEDS:
         if (found := await inspect_round(score, replace(job, seed=seed))) is None:
-            return ["Every round has the same score: make sure that the test data come from `rng`."] * is_constant
+            return ["Every round has the same score: make sure that the test data come from `rng`."] if is_constant else []
         inputs.add(found.inputs)
         losses.add(found.losses)
         if len(inputs) > 1:
@@ -134,13 +134,16 @@ async def _check_model_matters(score: Score, job: ScoringJob, first: ModelRun, s
     plain, noisy = await inspect_round(score, job), await inspect_round(score, job, change=Change.NOISE)
     if plain and (noisy is None or noisy.losses != plain.losses):
         return []
+    may_solve_nothing = plain and spec.measure.goal is not None and await _decides_by_outputs(score, job, plain)
+    if may_solve_nothing and len(set(first.scores)) == 1:
+        return [SOLVES_NOTHING]  # untrained weights would do no better, and take minutes to score in a large model
     for probe in build_probes(job.architecture, job.parameters).values():
         try:
             if (await score(replace(job, parameters=probe))).scores != first.scores:
                 return []
         except Invalid:
             return []
-    if plain and spec.measure.goal is not None and await _decides_by_outputs(score, job, plain):
+    if may_solve_nothing:
         return [SOLVES_NOTHING]
     raise Invalid(Reason.BAD_EVALUATOR, f"{SAME_SCORE}: compute the loss from its outputs, and reward partial progress")
 
@@ -172,7 +175,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         bounds.append(_compute_perfect_gain(run, best, spec, terms))
         if bounds[-1] >= terms.min_gain:
             is_doubtful = measure.best is None and 0 <= -baseline < terms.min_gain
-            return ["A winner needs a score above 0. If yours is a negated loss, lower min_gain."] * is_doubtful
+            return ["A winner needs a score above 0. If yours is a negated loss, lower min_gain."] if is_doubtful else []
     fix = "Use more samples or rounds, a smaller loss range, or a harder problem"
     if spec.has_own_module:
         fix = "Create the project again from these weights with a goal, which can pay for gains at any scale"

@@ -36,6 +36,7 @@ SAMPLED_TASKS: Final = 1000
 TRACED_PROMPTS: Final = 5  # in the rounds that show how the model is called
 COMPARED_PROMPTS: Final = 64  # in those that choose a successor's baseline
 MIN_DISTINCT_SHARE: Final = 0.9  # of the sampled prompts; with fewer, there are only some thousand in all
+NOTES_ON_CALLS: Final = ("limits", "divergence")  # the owner of a text test does not call the model
 DIVIDER: Final = "# --- Added by Zarathustra: the tokenizer, and greedy generation. ---"
 ENDING: Final = """
 
@@ -108,7 +109,8 @@ async def create_text_project(
     evaluator = replace(file, source=write_source(file, test))
     draft = await create_project(folder, model, None, evaluator, options, network, connect)
     notes = _describe(test, tomllib.loads((folder / TERMS).read_text(encoding="utf-8"))["rounds"])
-    notes = {**notes, **draft.notes, "training": "contributors get rows of text from `zarathustra.generate_tasks`"}
+    notes |= {topic: note for topic, note in draft.notes.items() if topic not in NOTES_ON_CALLS}
+    notes["training"] = "contributors get rows of text from `zarathustra.generate_tasks`"
     return replace(draft, notes=notes, warnings=[*warnings, *draft.warnings])
 
 
@@ -213,5 +215,5 @@ def _describe(test: _TextTest, rounds: int) -> dict[str, str]:
         scored = f"the mean `reward` of greedy completions of up to {test.max_new_tokens} tokens"
     return {
         "text": f"a round has {test.prompts:,} prompts, in texts of up to {test.width} tokens; the score is {scored}",
-        "provable gain": sizing.describe_provable_gain(test.prompts, rounds),
+        "provable gain": f"{sizing.describe_provable_gain(test.prompts, rounds)}. {sizing.PROMPTS_ADVICE}",
     }

@@ -24,6 +24,7 @@ MAX_ROUND_LOGITS: Final = 2**27  # the evaluator reads them within its own CPU t
 MAX_REDRAWN_SHARE: Final = 0.02
 SIMULATED_TESTS: Final = 100
 USUAL_WINS: Final = 90
+PROMPTS_ADVICE: Final = "A higher PROMPTS in your file proves smaller gains, and a lower one saves time and fees."
 GAINS_IN_POINTS: Final = (1, 2, 3, 5, 7, 10, 15, 20, 25, 30, 40, 50)
 
 

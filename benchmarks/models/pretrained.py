@@ -1,11 +1,11 @@
-"""Measures what `examples/smollm2` costs its owner and an operator, for distilgpt2 and SmolLM2-135M.
+"""Measures what the text tasks of `examples/smollm2` cost their owner and an operator, with and without `reward`.
 
     python -m benchmarks.models.pretrained [FOLDER]
 
-Creation is the example's whole script. Its memory is the sampled peak of all its processes together. A task scores two
-models, and its CPU time includes starting the sandbox and loading both. The peer runs the same evaluator on the loaded
-peft model in float32, without gradients, before and after the task. Everything runs on one thread. Projects that are
-already in FOLDER are not created again.
+Creation is the example's whole script. Its memory is the sampled peak of all its processes together. A round's CPU time
+is that of all the operator's processes, once the model is loaded. The peer is transformers' `generate` with its
+key-value cache, on the same prompts in one batch, and on the peft model in float32. It runs before and after the
+operator. Everything runs on one thread. Projects that are already in FOLDER are not created again.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Final, NamedTuple
 
 import numpy as np
 import psutil
@@ -28,15 +28,36 @@ from benchmarks.models.ceilings import read_bytes
 from tests.kit.paths import ROOT
 from tools import models
 from zarathustra.core.types import Seed
-from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.continuous.trial import get_round_key
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.telemetry.child_processes import Stopwatch
+
+
+class Model(NamedTuple):
+    name: str
+    dtype: str
+    new_tokens: int  # as many as a right answer needs, so that the untrained model writes no more than a trained one
+
 
 EXAMPLE: Final = ROOT / "examples" / "smollm2"
-MODELS: Final = {"distilbert/distilgpt2": "float16", "HuggingFaceTB/SmolLM2-135M-Instruct": "bfloat16"}
-ROUNDS: Final = 32
+MODELS: Final = (
+    Model("distilbert/distilgpt2", "float16", 7),
+    Model("HuggingFaceTB/SmolLM2-135M-Instruct", "bfloat16", 12),
+)
+WITH_REWARD: Final = """
+PROMPTS = 8
+
+
+def reward(completions, answer, **_):
+    return [text == right for text, right in zip(completions, answer)]
+"""
+KINDS: Final = {"exact": "", "reward": WITH_REWARD}  # additions to the example's tasks
+SEED: Final = Seed(bytes(32))
+TIMED_ROUNDS: Final = range(1, 5)  # round 0 loads the model
 GIB: Final = 2**30
 
 
@@ -44,69 +65,81 @@ def main(root: Path) -> None:
     os.environ.update(models.prepare_hub(), OMP_NUM_THREADS="1")
     sys.path.insert(0, str(models.PACKAGES))
     torch.set_num_threads(1)
-    for name, dtype in MODELS.items():
-        folder = root / name.partition("/")[2]
-        if not folder.exists():
-            seconds, peak = measure_creation(folder, name, dtype)
-            print(f"{folder.name}: creation takes {seconds:.0f} CPU seconds and {peak / GIB:.1f} GiB", flush=True)
-        files = load_artefacts(folder)
-        nodes, size = len(files.spec.fixed_architecture.nodes), len(files.architecture) >> 10
-        print(f"{folder.name}: {nodes:,} nodes in {size} KiB, and a base of {len(files.base) >> 20} MiB")
-        score_in_torch = prepare_peer(folder, files)
-        before, (task, peak), after = score_in_torch(), asyncio.run(measure_task(files)), score_in_torch()
-        peer = f"{task / (before + after):.2f} times torch's {before + after:.1f}"
-        print(f"{folder.name}: a task takes {task:.1f} CPU seconds, {peer}, and {peak / GIB:.1f} GiB", flush=True)
+    for model in MODELS:
+        for kind, addition in KINDS.items():
+            folder, task = root / f"{model.name.partition('/')[2]}-{kind}", root / f"{kind}.py"
+            task.write_text((EXAMPLE / "task.py").read_text() + addition)
+            measure(folder, task, model)
 
 
-def measure_creation(folder: Path, name: str, dtype: str) -> tuple[float, int]:
+def measure(folder: Path, task: Path, model: Model) -> None:
+    if not folder.exists():
+        seconds, peak = measure_creation(folder, task, model)
+        print(f"{folder.name}: creation takes {seconds:.0f} CPU seconds and {peak / GIB:.1f} GiB", flush=True)
+    files = load_artefacts(folder)
+    nodes, size = len(files.spec.fixed_architecture.nodes), len(files.architecture) >> 10
+    print(f"{folder.name}: {nodes:,} nodes in {size} KiB, and a base of {len(files.base) >> 20} MiB")
+    time_generate = prepare_peer(folder, task, model)
+    before, (seconds, peak), after = time_generate(), asyncio.run(measure_round(files)), time_generate()
+    peer = (before + after) / 2
+    ratio = f"{seconds / peer:.2f} times generate's {peer:.2f}"
+    print(f"{folder.name}: a round takes {seconds:.2f} CPU seconds, {ratio}, and {peak / GIB:.1f} GiB", flush=True)
+
+
+def measure_creation(folder: Path, task: Path, model: Model) -> tuple[float, int]:
     """Return the CPU seconds and the peak memory of the owner's script."""
-    command = [sys.executable, EXAMPLE / "create.py", folder, "--model", name, "--dtype", dtype]
+    options = (
+        f"--model={model.name}",
+        f"--dtype={model.dtype}",
+        f"--task={task}",
+        f"--max-new-tokens={model.new_tokens}",
+    )
     started, peak = os.times(), 0
-    script = psutil.Popen(command, stdout=subprocess.DEVNULL)
+    script = psutil.Popen([sys.executable, EXAMPLE / "create.py", folder, *options], stdout=subprocess.DEVNULL)
     while script.poll() is None:
         with suppress(psutil.NoSuchProcess):
             peak = max(peak, sum(process.memory_info().rss for process in [script, *script.children(recursive=True)]))
         time.sleep(0.1)
     if script.returncode:
-        sys.exit(f"cannot create the project for {name}")
+        sys.exit(f"cannot create the project for {model.name}")
     ended = os.times()
     return ended.children_user + ended.children_system - started.children_user - started.children_system, peak
 
 
-async def measure_task(files: Artefacts) -> tuple[float, int]:
-    """Return the CPU seconds of scoring two models, and the worker's peak memory."""
-    model = files.architecture, files.evaluator, files.parameters
-    started = time.process_time()
+async def measure_round(files: Artefacts) -> tuple[float, int]:
+    """Return an operator's mean CPU seconds for one round of one model, and the worker's peak memory."""
+    job = ScoringJob(files.architecture, files.evaluator, files.parameters, 32, SEED, data=files.data, base=files.base)
     async with Scorer() as scorer:
-        for _ in range(2):
-            await scorer.score(ScoringJob(*model, ROUNDS, Seed(bytes(32)), data=files.data, base=files.base))
-        sandboxed = sum(sum(child.cpu_times()[:4]) for child in psutil.Process().children())
-        return time.process_time() - started + sandboxed, read_bytes(scorer, "VmHWM")
+        await scorer.score_slice(job, range(TIMED_ROUNDS.start))
+        stopwatch = Stopwatch()
+        await scorer.score_slice(job, TIMED_ROUNDS)
+        return stopwatch.read() / len(TIMED_ROUNDS), read_bytes(scorer, "VmHWM")
 
 
-def prepare_peer(folder: Path, files: Artefacts) -> Callable[[], float]:
-    """Return a function that scores one model in torch, and returns the CPU seconds."""
+def prepare_peer(folder: Path, task: Path, model: Model) -> Callable[[], float]:
+    """Return a function that generates the same rounds in transformers, and returns the mean CPU seconds of one."""
     import peft
-    from transformers import AutoModelForCausalLM
+    from transformers import AutoModelForCausalLM, AutoTokenizer
 
-    config = peft.PeftConfig.from_pretrained(folder)
-    pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
-    module = peft.get_peft_model(pretrained, config).eval()
-    answer_loss = runpy.run_path(str(EXAMPLE / "create.py"))["answer_loss"]
-    evaluate, data = runpy.run_path(str(EXAMPLE / "evaluator.py"))["evaluate"], read_arrays(files.data)
+    pretrained = AutoModelForCausalLM.from_pretrained(model.name, dtype="float32")
+    lora = peft.get_peft_model(pretrained, peft.PeftConfig.from_pretrained(folder)).eval()
+    tokenizer = AutoTokenizer.from_pretrained(model.name, padding_side="left")
+    tokenizer.pad_token = tokenizer.eos_token
+    names = runpy.run_path(str(task))
 
-    def model(*arrays: Any) -> Any:
-        with torch.inference_mode():
-            return answer_loss(module, *map(torch.from_numpy, arrays)).numpy()
+    def generate(number: int) -> None:
+        rows = names["tasks"](np.random.Generator(build_philox(get_round_key(SEED, number))), names["PROMPTS"])
+        inputs = tokenizer([row["prompt"] for row in rows], padding=True, return_tensors="pt")
+        lora.generate(**inputs, max_new_tokens=model.new_tokens, do_sample=False, pad_token_id=tokenizer.eos_token_id)
 
-    def score() -> float:
-        evaluate(model, np.random.default_rng(0), data)  # warm-up
+    def time_generate() -> float:
         started = time.process_time()
-        for seed in range(ROUNDS):
-            evaluate(model, np.random.default_rng(seed), data)
-        return time.process_time() - started
+        for number in TIMED_ROUNDS:
+            generate(number)
+        return (time.process_time() - started) / len(TIMED_ROUNDS)
 
-    return score
+    generate(0)  # warm-up
+    return time_generate
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
-"""Loads a project's champion, and generates its answers to twenty tasks.
+"""Generates answers with an exported champion, and measures its accuracy on new tasks. Needs no Zarathustra.
 
-python examples/smollm2/answer.py project-2
+python examples/smollm2/answer.py champion
 """
 
 import argparse
@@ -9,32 +9,32 @@ from pathlib import Path
 
 import numpy as np
 import peft
+from safetensors.torch import load_file
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
-import zarathustra
-
-TASKS, SHOWN = 20, 3
+TASKS, SHOWN = 200, 3
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Generate text with the champion.")
-    parser.add_argument("project", help="a pulled folder, or the owner's own for the baseline")
-    folder = parser.parse_args().project
+    parser.add_argument("champion", help="the folder of `project export --hugging-face`")
+    folder = parser.parse_args().champion
 
     config = peft.PeftConfig.from_pretrained(folder)
+    pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
+    model = peft.get_peft_model(pretrained, config).eval()
+    state = load_file(f"{folder}/frozen.safetensors") | load_file(f"{folder}/trained.safetensors")
+    model.load_state_dict(state, strict=False)  # tied weights are stored once
+
     tokenizer = AutoTokenizer.from_pretrained(config.base_model_name_or_path, padding_side="left")
     tokenizer.pad_token = tokenizer.eos_token
-    pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
-    model = zarathustra.load_champion(peft.get_peft_model(pretrained, config), folder)
-
-    write_task = runpy.run_path(str(Path(__file__).with_name("evaluator.py")))["write_task"]
-    prompts, answers = zip(*(write_task(np.random.default_rng(seed)) for seed in range(TASKS)), strict=True)
-    inputs = tokenizer(list(prompts), padding=True, return_tensors="pt")
-    tokens = model.generate(**inputs, max_new_tokens=2, do_sample=False, pad_token_id=tokenizer.eos_token_id)
-    texts = tokenizer.batch_decode(tokens[:, -2:])
-    for prompt, text in zip(prompts[:SHOWN], texts, strict=False):
-        print(prompt.strip(), repr(text))
-    print(f"{sum(text == answer for text, answer in zip(texts, answers, strict=True))} of {TASKS} answers are right")
+    rows = runpy.run_path(str(Path(__file__).with_name("task.py")))["tasks"](np.random.default_rng(), TASKS)
+    inputs = tokenizer([row["prompt"] for row in rows], padding=True, return_tensors="pt")
+    tokens = model.generate(**inputs, max_new_tokens=12, do_sample=False, pad_token_id=tokenizer.eos_token_id)
+    texts = tokenizer.batch_decode(tokens[:, inputs.input_ids.shape[1] :], skip_special_tokens=True)
+    for row, text in zip(rows[:SHOWN], texts, strict=False):
+        print(row["prompt"] + text)
+    print(f"{sum(text == row['answer'] for row, text in zip(rows, texts, strict=True))} of {TASKS} answers are right")
 
 
 if __name__ == "__main__":

@@ -1,45 +1,41 @@
-"""Fine-tunes a pulled project's champion with peft, and saves the folder to submit.
+"""Fine-tunes a pulled project's champion with TRL, and saves the folder to submit. Needs trl and peft.
 
-python examples/smollm2/train.py project-2 adapter
+python examples/smollm2/train.py entry adapter
 """
 
 import argparse
 
+import datasets
 import peft
 import torch
+import trl
 from transformers import AutoModelForCausalLM
 
 import zarathustra
-
-BATCH = 8
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Train an adapter.")
     parser.add_argument("project", help="the pulled folder")
     parser.add_argument("adapter", help="the folder to write")
-    parser.add_argument("--steps", type=int, default=60)
+    parser.add_argument("--rows", type=int, default=800, help="to train on")
     arguments = parser.parse_args()
 
     config = peft.PeftConfig.from_pretrained(arguments.project)
     pretrained = AutoModelForCausalLM.from_pretrained(config.base_model_name_or_path, dtype="float32")
-    model = zarathustra.load_champion(peft.get_peft_model(pretrained, config), arguments.project).train()
-    optimizer = torch.optim.Adam([weight for weight in model.parameters() if weight.requires_grad], 1e-3)
+    lora = zarathustra.load_champion(peft.get_peft_model(pretrained, config), arguments.project)
+    rows = datasets.Dataset.from_list(zarathustra.generate_tasks(arguments.project, arguments.rows))
 
-    data = zarathustra.generate_data(arguments.project, arguments.steps * BATCH)
-    for step in range(arguments.steps):
-        ids, mask, is_answer = (torch.from_numpy(array[step * BATCH :][:BATCH]) for array in data)
-        length, positions = is_answer.shape[1], (mask.cumsum(1) - 1).clamp(min=0)
-        logits = model(ids, attention_mask=mask, position_ids=positions, logits_to_keep=length + 1).logits[:, :-1]
-        loss = (
-            torch.nn.functional.cross_entropy(logits[is_answer], ids[:, -length:][is_answer], reduction="sum") / BATCH
-        )
-        optimizer.zero_grad()
-        torch.autograd.backward(loss)
-        optimizer.step()
-        if step % 10 == 0:
-            print(f"step {step}: loss {loss.item():.2f}", flush=True)
-    model.save_pretrained(arguments.adapter)
+    settings = trl.SFTConfig(
+        arguments.adapter,
+        learning_rate=3e-3,
+        num_train_epochs=1,
+        bf16=torch.cuda.is_available(),
+        gradient_checkpointing=False,
+        save_strategy="no",
+    )
+    trl.SFTTrainer(lora, settings, train_dataset=rows).train()
+    lora.save_pretrained(arguments.adapter)
 
 
 if __name__ == "__main__":

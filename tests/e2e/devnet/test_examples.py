@@ -41,12 +41,12 @@ async def test_models_trained_by_the_example_scripts_become_champions(tmp_path: 
 
 @pytest.mark.usefixtures("hub")
 async def test_fine_tuned_language_model_becomes_champion(tmp_path: Path) -> None:
-    example, folder, pulled = ROOT / "examples" / "smollm2", tmp_path / "questions", tmp_path / "pulled"
+    example, folder, pulled = ROOT / "examples" / "smollm2", tmp_path / "dates", tmp_path / "pulled"
     await run_script(example / "create.py", folder, "--model=distilbert/distilgpt2", "--dtype=float16")
     async with run_devnet(tmp_path, Progress(Console())) as devnet, open_account(devnet) as contributor:
         project_id, terms = await asyncio.wait_for(publish(devnet, folder), PLAY_SECONDS)
         await pull_project(contributor.reader, project_id, pulled)
-        await run_script(example / "train.py", pulled, tmp_path / "adapter", "--steps=20")
+        await run_script(example / "train.py", pulled, tmp_path / "adapter")
         weights, _ = await convert_model(contributor.reader, project_id, tmp_path / "adapter")
         (submitted := tmp_path / "weights.safetensors").write_bytes(weights)
         assert await asyncio.wait_for(enter(devnet, project_id, terms, submitted), PLAY_SECONDS) is Outcome.IMPROVED

@@ -17,6 +17,7 @@ from services.portal.projection.tables import (
     BOUND,
     DATA_FILES,
     EVALUATOR,
+    EVALUATOR_FORMAT,
     EVALUATOR_SOURCE,
     GOAL_METRIC,
     METADATA,
@@ -51,7 +52,7 @@ from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing
 from zarathustra.formats.report import find_confidence_bound, find_standard_error
 from zarathustra.formats.spec import ProjectSpec, SpecFile, SpecFiles, count_parameters
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.versions import has_goal
+from zarathustra.formats.versions import find_opt_in_format, has_goal
 from zarathustra.kinds.registry import get_kind
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
@@ -118,6 +119,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         GOAL_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_goal_metric),
         OWN_METRIC: build_fetcher(MAX_EVALUATOR_BYTES, find_own_metric),
         EVALUATOR_SOURCE: build_fetcher(MAX_EVALUATOR_BYTES, find_evaluator_source),
+        EVALUATOR_FORMAT: build_fetcher(MAX_EVALUATOR_BYTES, find_opt_in_format),
         MODULE_SOURCE: partial(fetch_module_source, artefacts),
         PREPROCESSING: build_fetcher(MAX_PREPROCESSING_BYTES, find_target_scale),
         PROBLEM: build_fetcher(MAX_PREPROCESSING_BYTES, find_problem),

@@ -17,7 +17,7 @@ import msgspec
 from sqlalchemy import delete, insert, select
 
 from services.portal.projection.database import Database
-from services.portal.projection.reads.queries import read_project, select_projects
+from services.portal.projection.reads.queries import read_evaluator_format, read_project, select_projects
 from services.portal.projection.reads.standings import BOARD_PATH, HISTORY_PATH, RANKING_PATH, REVOKED_PATH
 from services.portal.projection.tables import projects, relayed
 from services.portal.schemas import Project
@@ -277,7 +277,7 @@ class Relayers:
         for project in choose_due(found, relayer.projects, relayer.polled):
             relayer.polled[project.project_id] = number
             try:
-                await self._poll_competition(relayer, digests, project)
+                await self._poll_competition(relayer, info, digests, project)
                 relayer.failing.discard(project.project_id)
             except Retry:
                 relayer.failing.add(project.project_id)
@@ -300,11 +300,11 @@ class Relayers:
                     relayer, WIN_NOTES_PATH.format(project_id), partial(parse_win_notes, digests, project_id)
                 )
 
-    async def _poll_competition(self, relayer: _Relayer, digests: Digests, project: Project) -> None:
+    async def _poll_competition(self, relayer: _Relayer, info: RelayerInfo, digests: Digests, project: Project) -> None:
         number = ProjectId(project.project_id)
         if _is_running(project):
             try:
-                relayer.offers[number] = replace(await relayer.client.fetch_offer(number), detail="")
+                relayer.offers[number] = await self._fetch_offer(relayer, info, number)
             except Invalid:
                 relayer.offers.pop(number, None)
         else:
@@ -319,6 +319,13 @@ class Relayers:
             if project.competition and project.competition.winner:
                 parse = partial(parse_write_up, digests, number, project.competition.winner.contributor)
                 await self._copy(relayer, WRITE_UP_PATH.format(number), parse)
+
+    async def _fetch_offer(self, relayer: _Relayer, info: RelayerInfo, project_id: ProjectId) -> Offer:
+        """Return what a relayer can really do. One that is too old for the evaluator still offers to lend the bond."""
+        async with self._database.read() as connection:
+            needed = await read_evaluator_format(connection, project_id)
+        offer = replace(await relayer.client.fetch_offer(project_id), detail="")
+        return replace(offer, lends=False) if needed and info.find_format_objection([needed]) else offer
 
     async def _copy(self, relayer: _Relayer, path: str, parse: Callable[[bytes], Copies]) -> None:
         """Store a response if it has changed. If the relayer has none, or a malformed one, the last copy stays."""

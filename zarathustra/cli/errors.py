@@ -10,6 +10,20 @@ FAILED = 1
 TRY_LATER = 3
 TIMED_OUT = 4
 FULL_QUEUES = ("TooManyPending", "TooManyPendingOfAccount")
+# The general explanations of these reasons assume one cause, such as `terms.toml`, a syntax error or an operator's
+# evaluation. Commands raise them for many others, and their messages name the cause.
+SELF_EXPLAINING = frozenset(
+    {
+        Reason.BAD_ARGUMENT,
+        Reason.BAD_DATA,
+        Reason.BAD_JSON,
+        Reason.BAD_KEY,
+        Reason.BAD_SCORE,
+        Reason.BAD_SHAPE,
+        Reason.BAD_TERMS,
+        Reason.WRONG_PHASE,
+    }
+)
 MAY_HAVE_MOVED = (
     "If the network has moved, run `zarathustra network add PROFILE URL` with its new address. "
     "`zarathustra network list` shows your profiles."
@@ -55,10 +69,8 @@ def _list_explanations(error: ZarathustraError) -> list[str]:
         from zarathustra.starter_kit.install_source import build_install_hint  # slow to import
 
         return [f"Install it: {build_install_hint('solvers')}", *getattr(error, "__notes__", ())]
-    # These explanations are about an operator's evaluation or BLS key. In a command, the message names the cause.
-    is_self_explaining = error.reason in (Reason.BAD_ARGUMENT, Reason.BAD_DATA, Reason.BAD_SCORE, Reason.BAD_KEY)
-    general = "" if is_self_explaining else error.reason.long
-    general = "" if error.has_own_remedy or isinstance(error, Missing | Outage) else general
+    is_complete = error.has_own_remedy or error.reason in SELF_EXPLAINING or isinstance(error, Missing | Outage)
+    general = "" if is_complete else error.reason.long
     moved = MAY_HAVE_MOVED if _is_connection_failure(error) else ""
     return [text for text in (general, moved, explain_revert(error), *getattr(error, "__notes__", ())) if text]
 

@@ -94,9 +94,11 @@ def cli(context: click.Context, profile: str | None, log_level: str) -> None:
         from zarathustra.cli.progress_bar import ProgressBar
         from zarathustra.telemetry.log import configure_logging
         from zarathustra.telemetry.progress import watch_transfers
-        from zarathustra.telemetry.user_warnings import print_warnings
+        from zarathustra.telemetry.user_warnings import print_warnings, shorten_python_warnings
 
-        configure_logging("cli", level=log_level)
+        wants_log = context.get_parameter_source("log_level") is not click.core.ParameterSource.DEFAULT
+        configure_logging("cli", level=log_level, is_plain=not wants_log)
+        context.with_resource(shorten_python_warnings())
         context.with_resource(watch_transfers(ProgressBar()))
         context.with_resource(print_warnings(echo_warning))
 

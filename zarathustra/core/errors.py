@@ -38,6 +38,10 @@ class ZarathustraError(Exception):
         details = " ".join(f"{name}={value}" for name, value in self.details.items())
         return escape(f"{self.reason.code}: {self.message}" + (f" ({details})" if details else ""))
 
+    def explain(self) -> str:
+        """Return the message without its reason code and details, for use inside a warning's sentence."""
+        return escape(self.message.rstrip(".") or self.reason.short)
+
     def with_own_remedy(self) -> Self:
         """Declare that the message says what to do, and return this error. Commands then omit `reason.long`."""
         self.has_own_remedy = True

@@ -30,6 +30,7 @@ METRICS: Final = {
     metrics.MEAN_ACCURACY: "accuracy",
 }
 METRIC_LIST: Final = ", ".join(metrics.abbreviate_metrics(METRICS))
+OTHER_METRICS: Final = "For any other measure, pass your torch module with your own `loss`, which the metric then names"
 BASELINES: Final = ("best", "linear")
 IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
 ID: Final = "id"
@@ -124,7 +125,7 @@ class Options:
             (0 < self.holdout <= 1, "--holdout is the share of rows to hide, such as 0.3"),
             (self.deadline > 0, "a competition needs a --deadline"),
             (self.group is None or self.time is None, "--group and --time cannot be combined"),
-            (self.metric in (None, *METRICS), f"--metric must be one of {METRIC_LIST}"),
+            (self.metric in (None, *METRICS), f"--metric must be one of {METRIC_LIST}. {OTHER_METRICS}"),
             (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
             (self.model is None or self.baseline == "best", "your own file is the baseline, so leave out --baseline"),
             (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),

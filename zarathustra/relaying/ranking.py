@@ -18,16 +18,26 @@ class Result(NamedTuple):
 
 @dataclass(frozen=True)
 class LatePlace:
-    """A place among the `entrants` that have a score, counting this one. Unless `has_ranking`, those are claimants."""
+    """A place among the `entrants` that have a score, counting this one. Unless `has_ranking`, those are claimants.
+
+    `tied_place` is the place of an entrant with exactly this score, which usually means that it entered this model.
+    """
 
     place: int
     entrants: int
     is_over: bool
     has_ranking: bool
+    tied_place: int | None = None
 
     def __str__(self) -> str:
-        place = f"place {self.place:,} of {self.entrants:,}"
-        text = f"it would have had {place}" if self.is_over else f"it would have {place} so far"
+        ranked = self.entrants - 1
+        others = "1 entrant" if ranked == 1 else f"{ranked:,} entrants"
+        if self.tied_place is not None:
+            text = f"it has the same score as the entry in place {self.tied_place:,} of {ranked:,}"
+        elif self.is_over:
+            text = f"it would have had place {self.place:,}, as a further entry beside {others}"
+        else:
+            text = f"it would have place {self.place:,} so far, as a further entry beside {others}"
         return text if self.has_ranking else f"{text}, counting only claims, because no relayer sent the ranking"
 
 

@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final
@@ -316,6 +316,9 @@ class Brief:
     counted_labels: Sequence[int] = ()  # the only classes or tags that the metric counts, if it has such a list
     cap: str = field(default="", kw_only=True)  # the sentence on the cap of all rewards, if the project has one
     chain_id: int = field(default=0, kw_only=True)
+    inputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)  # the shapes for one row
+    outputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)
+    leaderboard_rows: int = field(default=0, kw_only=True)
 
     @property
     def entry(self) -> entry_traits.EntryTraits:
@@ -390,6 +393,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         "metric": _describe_metric(measure) if measure else "see the evaluator",
         "test data": test_data or "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
+        **({} if brief.predictions else _describe_tensors(brief)),
         **_describe_dataset(brief.dataset),
         **_describe_counted_labels(brief.counted_labels),
     }
@@ -408,6 +412,20 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         terms = {"bond": f"{brief.bond}, {when}", "deadline": _write_deadline(brief)}
         facts |= {**_describe_best_model(brief), **terms}
     return {**facts, f"licence of the winning {brief.entry.licensed}": _quote(brief.licence) or "not stated"}
+
+
+def _describe_tensors(brief: Brief) -> dict[str, str]:
+    """Return the shapes of the model's inputs and outputs, and where the leaderboard's inputs are."""
+    facts = {"input shapes": _list_shapes(brief.inputs), "output shapes": _list_shapes(brief.outputs)}
+    if brief.measure and brief.measure.is_own_loss:  # the graph ends in the loss, and hides the module's outputs
+        del facts["output shapes"]
+    if brief.leaderboard_rows:
+        facts["leaderboard"] = f"`leaderboard.safetensors` has the inputs of its {brief.leaderboard_rows:,} rows"
+    return {label: text for label, text in facts.items() if text}
+
+
+def _list_shapes(shapes: Mapping[str, Sequence[int]]) -> str:
+    return ", ".join(f"{_quote(name)} [{', '.join(map(str, ('rows', *shape)))}]" for name, shape in shapes.items())
 
 
 def _describe_counted_labels(labels: Sequence[int]) -> dict[str, str]:
@@ -522,9 +540,8 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     rules = rules.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
     if brief.released_by:
         rules += "\n\n" + describe_keeper(f"`{brief.released_by}`")
-    account = account.format(
-        funds=funds, bond=brief.bond, source=brief.network_source, private=" --allow-private-network" * brief.is_private
-    )
+    private = " --allow-private-network" if brief.is_private else ""
+    account = account.format(funds=funds, bond=brief.bond, source=brief.network_source, private=private)
     return {"rules": payouts + rules, "account": account, "steps": steps}
 
 

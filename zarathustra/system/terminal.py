@@ -17,13 +17,14 @@ async def confirm_always(_question: str) -> bool:
 
 
 async def confirm_if_interactive(question: str) -> bool:
-    """Ask a yes-or-no question whose default is no. Return True if nobody can answer, or nobody does in a minute.
+    """Ask a yes-or-no question. Return True for a yes, and if nobody can answer or nobody does in a minute.
 
     An unattended script in tmux or ssh has a terminal too, and must not hang.
     """
     if not _is_interactive():
         return True
-    sys.stdout.write(f"{question} Without an answer, the command goes on after a minute. [y/N]: ")
+    defaults = "Press Enter to stop. Without an answer, the command goes on after a minute."
+    sys.stdout.write(f"{question} {defaults} [yes/no]: ")
     sys.stdout.flush()
     try:
         await asyncio.wait_for(_wait_for_input(), ANSWER_SECONDS)

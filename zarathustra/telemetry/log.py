@@ -1,7 +1,8 @@
 """Structured logging.
 
-Services and commands call `configure_logging`, and write one JSON object per line. In any other program, records go
-to the standard library's logger "zarathustra", unless the program has configured structlog itself.
+Services call `configure_logging`, and write one JSON object per line. Commands do so only with --log-level, and
+otherwise write plain lines. In any other program, records go to the standard library's logger "zarathustra", unless the
+program has configured structlog itself.
 
 Levels: `error` needs attention at once, `warning` needs it today, `info` is a result, and `debug` is a step. Messages
 are capitalized, details are fields, and a failure has a `reason` code. Secrets have types whose repr is `***`.
@@ -19,8 +20,10 @@ from zarathustra.core.reasons import Reason
 Logger = structlog.stdlib.BoundLogger
 
 
-def configure_logging(service: str, *, level: str = "INFO", stream: TextIO | None = None) -> None:
-    """Send the service's logs, and the warnings of libraries, to `stream` (default stderr) as JSON lines.
+def configure_logging(
+    service: str, *, level: str = "INFO", stream: TextIO | None = None, is_plain: bool = False
+) -> None:
+    """Send the service's logs, and the warnings of libraries, to `stream` (default stderr) as JSON or plain lines.
 
     This replaces the root logger's handlers, so only a program's entry point may call it. Raises Invalid(BAD_SETTING)
     for an unknown level.
@@ -36,7 +39,7 @@ def configure_logging(service: str, *, level: str = "INFO", stream: TextIO | Non
         structlog.processors.format_exc_info,
         _hex_bytes,
     ]
-    render = structlog.processors.JSONRenderer(sort_keys=True)
+    render = _render_plain_line if is_plain else structlog.processors.JSONRenderer(sort_keys=True)
     structlog.configure(
         processors=[*processors, render],
         wrapper_class=structlog.make_filtering_bound_logger(numeric),
@@ -65,8 +68,14 @@ def _render_as_text(
     return (escape(f"{message} ({fields})" if fields else message),), {"exc_info": exc_info}
 
 
+def _render_plain_line(_logger: structlog.typing.WrappedLogger, _method: str, event: structlog.typing.EventDict) -> str:
+    """Render a record for a person, as its level, its message and its cause."""
+    cause = f": {event['error']}" if "error" in event else ""
+    return escape(f"{event['level']}: {event['event']}{cause}")
+
+
 def _route_library_logs(processors: list[structlog.typing.Processor], stream: TextIO) -> None:
-    """Write the warnings and errors of libraries that use `logging`, such as aiohttp, in the same JSON format."""
+    """Write the warnings and errors of libraries that use `logging`, such as aiohttp, in the same format."""
     handler = logging.StreamHandler(stream)
     handler.setFormatter(
         structlog.stdlib.ProcessorFormatter(

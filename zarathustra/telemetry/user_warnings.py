@@ -1,5 +1,6 @@
 """Warnings for the person at the keyboard. Commands print them as text, and other programs get them in their log."""
 
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -8,6 +9,7 @@ from typing import Final
 from zarathustra.telemetry.log import get_logger
 
 _PRINTER: Final = ContextVar[Callable[[str], None] | None]("warning_printer", default=None)
+_REWORD: Final = ContextVar[Callable[[str], str]]("warning_wording", default=str)
 
 
 @contextmanager
@@ -19,6 +21,30 @@ def print_warnings(printer: Callable[[str], None]) -> Iterator[None]:
         _PRINTER.reset(token)
 
 
+@contextmanager
+def reword_warnings(reword: Callable[[str], str]) -> Iterator[None]:
+    token = _REWORD.set(reword)
+    try:
+        yield
+    finally:
+        _REWORD.reset(token)
+
+
+@contextmanager
+def shorten_python_warnings() -> Iterator[None]:
+    """Print the text of each `warnings.warn` without its file name and its line of source code."""
+
+    def format_warning(message: Warning | str, *_place: object, **_source: object) -> str:
+        return f"warning: {message}\n"
+
+    original, warnings.formatwarning = warnings.formatwarning, format_warning  # type: ignore[assignment]
+    try:
+        yield
+    finally:
+        warnings.formatwarning = original
+
+
 def warn_user(text: str) -> None:
+    """Show a sentence to the user. Code that only clients run calls this instead of logging a record with fields."""
     report = _PRINTER.get() or get_logger().warning
-    report(text)
+    report(_REWORD.get()(text))

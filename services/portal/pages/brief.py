@@ -20,7 +20,7 @@ from services.portal.projection.prizes import build_prize
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.clock import ChainClock, read_clock
 from services.portal.relayers import Relayers
-from services.portal.schemas import Competition, DataSource, Project
+from services.portal.schemas import Competition, DataSource, ParametersForm, Project
 from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Periods
@@ -49,10 +49,9 @@ class Briefs:
     async def prepare(self, connection: AsyncConnection, project: Project) -> Callable[[str], bytes]:
         """Return a function from the portal's URL to a project's brief, as Markdown."""
         form, clock = await queries.read_parameters_form(connection, project.project_id), await read_clock(connection)
-        has_own_module = form is not None and form.is_state_dict
-        return partial(self._write, project, has_own_module=has_own_module, clock=clock)
+        return partial(self._write, project, form=form, clock=clock)
 
-    def _write(self, project: Project, portal_url: str, *, has_own_module: bool, clock: ChainClock) -> bytes:
+    def _write(self, project: Project, portal_url: str, *, form: ParametersForm | None, clock: ChainClock) -> bytes:
         terms, about, metric = project.terms, project.about, find_metric(project)
         brief = Brief(
             project_id=ProjectId(project.project_id),
@@ -80,7 +79,9 @@ class Briefs:
             wheel_url=portal_url + WHEEL_PATH,
             is_private=self.is_private,
             chain_id=self.deployment.chain_id,
-            has_own_module=has_own_module,
+            has_own_module=form is not None and form.is_state_dict,
+            inputs=form.inputs if form else {},
+            outputs=form.outputs if form else {},
             block_seconds=clock.block_seconds,
             closes_at=clock.estimate(project.open_until),
         )

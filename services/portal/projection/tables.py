@@ -203,6 +203,7 @@ OWN_METRIC: Final = "own_metric"  # a Python evaluator's; up to 0.6.0, portals c
 # The metric of a project with a goal. Up to 0.7.0, portals cached its evaluator as invalid under the two kinds above.
 GOAL_METRIC: Final = "goal_metric"
 EVALUATOR_SOURCE: Final = "evaluator_source"
+EVALUATOR_FORMAT: Final = "evaluator_format"  # which a relayer must know; empty if every release does
 MODULE_SOURCE: Final = "module_source"  # the owner's model.py, by the CID of the published metadata
 PREPROCESSING: Final = "preprocessing"
 PROBLEM: Final = "problem"  # a sentence on the inputs and the target, by the CID of the preprocessing file
@@ -250,6 +251,7 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     GOAL_METRIC: projects.c.evaluator_cid,
     OWN_METRIC: projects.c.evaluator_cid,
     EVALUATOR_SOURCE: projects.c.evaluator_cid,
+    EVALUATOR_FORMAT: projects.c.evaluator_cid,
     MODULE_SOURCE: projects.c.published_metadata_cid,
     PREPROCESSING: files.c.preprocessing_cid,
     PROBLEM: files.c.preprocessing_cid,

@@ -21,6 +21,8 @@ from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra import Zarathustra
 from zarathustra.core.competition import Phase, Stage
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.competitions.entrant.entering import register
@@ -87,6 +89,7 @@ async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell
     assert "Operators first score" in await shell.run("owner", "project", "release-test-set", "1")
     await contest.end_check(Verdict())
     assert "claims until" in await shell.run("owner", "project", "release-test-set", "1")
+    assert "has no winner" in (await run_command(shell.folder, "owner", "verify", "1", status=2))[1]
     assert "never left this machine" in await shell.run("loser", "submission", "resume")
     assert await shell.resume("winner") == "claimed"
 
@@ -94,7 +97,18 @@ async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell
     assert await shell.resume("winner") == "verifying"
     await contest.verify()
     await contest.keep("settle")
-    assert "You won project 1" in await shell.run("winner", "submission", "resume")
+    credit = await contest.reader.market.fetch_credit(contest.entrant(0).address, ZERO_ADDRESS)
+    prize = format_ether(credit)
+    assert f"You won project 1 and a prize of {prize}." in await shell.run("winner", "submission", "resume")
+    for command in ("project show 1", "project list", "project watch 1", "submission quote 1"):
+        ending = await shell.run("loser", *command.split())
+        assert f"{prize}, won by 0x" in ending
+        assert not re.search("OPEN|The best entry|registering", ending)
+    assert f"it has won {prize}" in await shell.run("loser", "submission", "show", "1", "2")
+    assert f"won the prize of {prize}" in await shell.run("winner", "submission", "list")
+    assert "same score as the entry in place 1 of 1" in await shell.run(
+        "winner", "submission", "dry-run", "1", "best.safetensors"
+    )
     assert re.search(r"IMPROVED RMSE 0\.\d+ \+\d", await shell.run("winner", "submission", "list"))
     assert "won by submission 2" in await shell.run("owner", "project", "show", "1")
     assert "won by submission 2" in await shell.run("owner", "project", "watch", "1")
@@ -126,7 +140,9 @@ async def test_python_api_registers_releases_wins_and_loads_the_champion(shell: 
         return Zarathustra(network, profile, TicketFolder(Path("tickets")), lambda _prompt: PASSWORD).project(1)
 
     contest, owner, winner = shell.contest, open_project("owner"), open_project("winner")
-    assert (await asyncio.to_thread(winner.submit, "best.safetensors")).stage is Stage.REGISTERED
+    registered = await asyncio.to_thread(winner.submit, "best.safetensors")
+    assert registered.stage is Stage.REGISTERED
+    assert "Run `project.resume(wait=True)`" in registered.status
     await contest.warp((await contest.fetch()).release_from)
     assert (await asyncio.to_thread(owner.release_test_set)).phase is Phase.CHECKING
     await contest.end_check(Verdict())
@@ -135,7 +151,10 @@ async def test_python_api_registers_releases_wins_and_loads_the_champion(shell: 
     assert (await asyncio.to_thread(winner.resume)).stage is Stage.VERIFYING
     await contest.verify()
     await contest.keep("settle")
-    assert (await asyncio.to_thread(winner.resume)).stage is Stage.WON
+    paid = await asyncio.to_thread(winner.network.withdraw)
+    won = await asyncio.to_thread(winner.resume)
+    assert won.stage is Stage.WON
+    assert won.status == f"You won project 1 and a prize of {format_ether(paid)}, which has been paid out."
 
     champion = await asyncio.to_thread(owner.load_champion)
     np.testing.assert_equal(dict(champion.tensors), load(BEST))

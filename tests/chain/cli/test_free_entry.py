@@ -164,12 +164,13 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
 
     good, poor = (re.search(r"leaderboard RMSE (\S+)", text)[1] for text in (entered, worse))
     listed = await run("ada", "submission list --tickets another-machine")
-    assert re.search(
-        rf"baseline has RMSE .* 1 \S+ \S+ {good} \S+ won 60 trees 2 \S+ \S+ {poor} \S+ registered$", listed
-    )
+    table = rf"baseline has RMSE .* 1 \S+ \S+ {good} \S+ won 60 trees 2 \S+ \S+ {poor} \S+ registered"
+    assert re.search(rf"{table} This account won the prize of [\d.,]+ \w+\.$", listed)
     assert re.fullmatch(r"2\.\d\d?", poor)
     late = await run("visitor", "submission dry-run 1 poor.txt --force")
-    assert "none: the competition is over ranking it would have had place 2 of 2" in late
+    assert (
+        "none: the competition is over ranking it would have had place 2, as a further entry beside 1 entrant" in late
+    )
 
 
 async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_claim(network: Network) -> None:

@@ -91,6 +91,15 @@ def test_values_reused_from_the_first_release_keep_its_user(tmp_path: Path) -> N
     assert {pod["securityContext"]["fsGroup"] for _, pod in list_pods(render(OPERATOR, values))} == {10001}
 
 
+@pytest.mark.parametrize("value", ["0.5", "0", "34359738368", "false"])
+def test_unquoted_setting_reaches_the_pod_as_it_was_written(tmp_path: Path, value: str) -> None:
+    values = tmp_path / "values.yaml"
+    values.write_text(f"settings: {{CONFIRMATIONS: {value}}}")
+    containers = [pod["containers"][0] for _, pod in list_pods(render(OPERATOR, values))]
+    variables = [variable for container in containers for variable in container.get("env", [])]
+    assert {variable["value"] for variable in variables if variable["name"] == "CONFIRMATIONS"} == {value}
+
+
 @pytest.mark.parametrize("name", ["KAFKA_SASL_TOKEN_FILE", "KAFKA_SSL_CERT_FILE", "SIGNER_CA_FILE", "DENYLIST_FILE"])
 def test_rotated_credential_file_is_read_from_the_secret_mount(tmp_path: Path, name: str) -> None:
     values = tmp_path / "values.yaml"
@@ -348,7 +357,7 @@ services:
 @pytest.mark.parametrize(
     ("values", "expected"),
     [
-        ("settings: {CONFIRMATIONS: 2}", "/settings/CONFIRMATIONS"),
+        ("settings: {MIN_FEE: 10000000000000001}", "/settings/MIN_FEE"),
         ("replicas: 3", "'replicas' not allowed"),
         ("services: {performer: {autoscaling: {by: lag, max: 4}}}", "autoscaling"),
         ("services: {performer: {autoscaling: {by: queue, target: 1, max: 4}}}", "only the evaluator"),

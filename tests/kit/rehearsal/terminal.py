@@ -12,7 +12,7 @@ from tests.kit.containers.terminal import DEADLINE_S, CommandError, wait_until_e
 from tests.kit.paths import ROOT
 
 PASSWORD_PROMPT: Final = re.compile(rb"(Password of \S+|Repeat for confirmation): ?\Z")
-QUESTION: Final = re.compile(rb"\[y/N\]: \Z")
+QUESTION: Final = re.compile(rb"\[(y/N|yes/no)\]: \Z")
 
 
 def type_command(command: str, home: Path) -> str:

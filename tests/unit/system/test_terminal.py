@@ -32,7 +32,9 @@ async def test_only_yes_confirms(typed, is_confirmed):
     with open_terminal() as person:
         answer = asyncio.create_task(confirm_if_interactive("Pay?"))
         question = await asyncio.to_thread(person.read, 100)
-        assert question == b"Pay? Without an answer, the command goes on after a minute. [y/N]: "
+        assert (
+            question == b"Pay? Press Enter to stop. Without an answer, the command goes on after a minute. [yes/no]: "
+        )
         person.write(typed)
         assert await answer is is_confirmed
 

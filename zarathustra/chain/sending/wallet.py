@@ -18,7 +18,7 @@ from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, NO_NONCE, Non
 from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 WALLETS_FEES: Final = Fees(NO_VALUE, NO_VALUE)
 MAX_MISSES: Final = 30  # polls after which an unknown transaction counts as replaced
@@ -59,7 +59,7 @@ class UserAccountSender(Sender):
         nonce = max(mined, self._get_own_next_nonce())
         if transaction is None or transaction.data[:4] not in REVEALS:
             raise Retry(Reason.RPC_ERROR, WAITS, nonce=nonce)
-        get_logger(component="sender").warning("Another transaction of this account is replaced", nonce=nonce)
+        warn_user(f"This reveal cannot wait, so it replaces your account's pending transaction with the nonce {nonce}.")
         return False
 
     def _get_own_next_nonce(self) -> int:

@@ -9,6 +9,7 @@ from zarathustra.cli.context import Steps, wrap
 from zarathustra.cli.contributor.free_entry import print_subscription
 from zarathustra.cli.contributor.notices import INDENT, print_notice
 from zarathustra.cli.contributor.session import GO_ON
+from zarathustra.core.competition import Stage
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
@@ -61,8 +62,8 @@ async def register_model(
 def _print_cost(steps: Steps, entry: Registered, terms: PrizeTerms) -> None:
     bond, has_prize = terms.project.bond, terms.project.max_reward > 0
     if entry.relayer:
-        loan = ", and a relayer lends you the bond" * (has_prize and entry.has_lender)
-        text = f"none: {urlsplit(entry.relayer).hostname} pays the gas{loan}"
+        loan = " and lends you the bond" if has_prize and entry.has_lender else ""
+        text = f"none: a relayer pays the gas{loan}"
         steps.add("cost", wrap(text, indent=INDENT), relayer=entry.relayer, bond=bond)
     if has_prize and not entry.has_lender:
         steps.add("bond", f"none now; {terms.token.format(bond)} if you claim a win later", bond=bond)
@@ -115,8 +116,11 @@ class _StagePrinter:
         if scores is not None and scores.code is Code.VALID and scores != self._scores:
             self._scores = scores
             self._print_scores(scores)
-        if position.reward and position.reward != steps.document.get("reward") and not position.stage.is_final:
+        can_win = not (position.stage.is_final or position.competition.phase.is_over)
+        if position.reward and position.reward != steps.document.get("reward") and can_win:
             steps.add("it earns", f"{self._terms.token.format(position.reward)} if it wins", reward=position.reward)
+        if position.reward and (position.stage is Stage.WON or not position.stage.is_final):
+            steps.note(reward=position.reward)
         steps.note(project_id=position.project_id, claim=position.number or None, competition=position.competition)
         name = position.stage.value.replace("_", " ")
         steps.add(name, wrap(position.status, indent=INDENT), stage=position.stage.value, explanation=position.status)

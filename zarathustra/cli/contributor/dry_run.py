@@ -148,7 +148,11 @@ def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:
 
 def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str, str]:
     reward = token.format(trial.reward or Wei(0))
-    verdict = "it beats the baseline" if trial.is_promoted else "it has no gain to claim"
+    verdict = "it does not beat the baseline"
+    if trial.is_promoted:
+        verdict = "it beats the baseline"
+    elif trial.challenger_score > trial.champion_score:
+        verdict = "it is better than the baseline, but not by enough to win"
     bound, needed = measure.format_gain(trial.gain_lower_bound), measure.format_gain(trial.min_gain)
     proof = "" if measure.is_plain_gain else f", with a lower bound of {bound}; the bound must reach {needed}"
     if measure.is_plain_gain and trial.min_gain > 1:

@@ -32,7 +32,7 @@ from zarathustra.cli.json_fields import add_amounts, describe_verdict
 from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
-from zarathustra.core.competition import TaskKind
+from zarathustra.core.competition import Phase, TaskKind
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import Token, format_cost, format_ether
 from zarathustra.core.formatting.dates import format_date
@@ -125,9 +125,13 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     }
     if not project.max_reward:
         rows = {"competition": rows["competition"], terms.label: terms.describe()}
-    if competition.is_by_invitation:
+    if competition.phase is not Phase.REGISTRATION:
+        rows.pop("registering", None)
+    if competition.phase.is_over:
+        rows.pop("bond", None)
+    elif competition.is_by_invitation:
         rows["invitation"] = f"you need a join code, and {competition.slots} of your entries can count"
-    if competition.details.guaranteed:
+    if competition.details.guaranteed and not competition.phase.is_over:
         rows["cancelling"] = f"the host cannot cancel after {format_date(competition.details.cancel_until)}"
     numbers = {"bond": project.bond, "max_reward": project.max_reward, "min_gain": project.min_gain}
     document = {"project_id": project_id, **numbers, "competition": competition, "warnings": weak_rules}

@@ -90,7 +90,7 @@ def create_entrant(network: Network, project_id: ProjectId, entry: EntryOptions,
 
 def print_subscription(steps: Steps, contact: str, subscribed: Subscribed) -> None:
     """Print where an entrant's reminders go, and the secret with which the relayer signs a webhook's calls."""
-    condition = " once you have opened the link that was sent there" * subscribed.needs_confirmation
+    condition = " once you have opened the link that was sent there" if subscribed.needs_confirmation else ""
     steps.add("reminders", wrap(f"go to {contact}{condition}" if contact else "are off", indent=INDENT))
     steps.note(**vars(subscribed))
     if subscribed.webhook_secret:

@@ -5,7 +5,7 @@ from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
-from zarathustra.core.competition import Claim, Competition, Ending, Phase
+from zarathustra.core.competition import Claim, ClaimStatus, Competition, Ending, Phase
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.formatting.classes import HOST_GRADES_RULE
 from zarathustra.core.formatting.competitions import OWNER_CAVEAT, describe_keeper
@@ -16,7 +16,8 @@ from zarathustra.formats.measures import Measure, format_number
 from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.competitions.prizes import add_baseline
-from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe_progress
+from zarathustra.sdk.competitions.winners import NOT_PAID, Winner
+from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe_progress, name_state
 from zarathustra.sdk.projects.prize_and_bond import build_prize
 
 NO_VALUE: Final = "-"
@@ -25,7 +26,9 @@ GUARANTEE_CAVEAT: Final = "The host knows the test rows, and could win with an e
 Table = tuple[Sequence[str], Sequence[Sequence[object]]]
 
 
-def describe_competition(found: Listing, competition: Competition, measure: Measure, luck: str) -> dict[str, str]:
+def describe_competition(
+    found: Listing, competition: Competition, measure: Measure, luck: str, *, paid: Winner | None = None
+) -> dict[str, str]:
     """Return a competition's phase, scores and terms, by label. `luck` says whether its winner may have been lucky."""
     project, details = found.project, competition.details
     rows = "a test set" if measure.test_rows is None else f"{measure.test_rows:,} rows"
@@ -38,7 +41,10 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
     has_cancel_period = is_early and get_ruleset(competition).has_owner_deadlines
     host_grades = found.metadata is not None and found.metadata.host_grades and not prize.total
     hidden = "hidden" if host_grades or competition.phase.is_over else "hidden until after the deadline"
+    entry_rules = describe_entry_rules(measure, margin=project.params.min_gain, invited_entries=competition.slots)
+    is_decided = competition.phase.is_over and prize.total > 0
     described = {
+        "status": name_state(project, competition),
         "competition": describe_progress(project, competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
         "test data": f"{rows}, {'released' if competition.has_data else hidden}",
@@ -46,9 +52,9 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         "trust": describe_keeper(found.metadata.released_by) if found.metadata and found.metadata.released_by else "",
         "baseline": _describe_baseline(found, measure),
         "champion": f"{winner}. {luck}".removesuffix(". ") if project.champion_index else "",
-        "prize" if prize.total else "rules": prize.describe(),
+        "prize" if prize.total else "rules": str(paid or NOT_PAID) if is_decided else prize.describe(),
         "score to win": "" if competition.phase.is_over else prize.describe_winning_score(),
-        **describe_entry_rules(measure, margin=project.params.min_gain, invited_entries=competition.slots),
+        **({} if is_decided else entry_rules),
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",
         "licence": found.metadata.licence if found.metadata and prize.total else "",
         "can be cancelled": describe_cancel_period(competition) if has_cancel_period else "",
@@ -66,8 +72,11 @@ def format_best_score(found: Listing, measure: Measure) -> str:
 def list_claims(claims: Sequence[Claim], measure: Measure) -> Table:
     """Return the table of the best claims."""
     best = sorted(enumerate(claims, start=1), key=lambda pair: -pair[1].gain)[:MAX_SHOWN]
+    words = {status: status.name for status in ClaimStatus}
+    if any(one.status is ClaimStatus.WON for one in claims):
+        words[ClaimStatus.STANDING] = "OUTRANKED"
     rows = [
-        (number, format_address(one.author), measure.format_gain(one.gain), one.status.name) for number, one in best
+        (number, format_address(one.author), measure.format_gain(one.gain), words[one.status]) for number, one in best
     ]
     return ("claim", "author", "claimed gain", "status"), rows
 

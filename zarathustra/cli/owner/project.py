@@ -36,6 +36,7 @@ from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.rewards import Ledger
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata import FORUM_LINK
+from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pacing import OncePerBlock
@@ -46,6 +47,8 @@ from zarathustra.sdk.projects.listing import (
     fetch_listing,
     fetch_market_warnings,
     list_projects,
+    name_phase,
+    name_state,
 )
 
 if TYPE_CHECKING:
@@ -160,7 +163,15 @@ async def _fetch_document(reader: Reader, found: Listing, newest: ProjectId | No
     document = vars(found) | describe_metric(measure)
     if found.competition:
         prize = 0 if found.competition.phase.is_over else found.project.params.max_reward
-        return document | {"next_reward_wei": str(prize), "remaining_reward_wei": str(prize)}
+        winner = await find_winner(reader, found.project_id, found.competition)
+        return {
+            **document,
+            "state": name_state(found.project, found.competition),
+            "next_reward_wei": str(prize),
+            "remaining_reward_wei": str(prize),
+            "winner": winner and winner.author,
+            "prize_paid_wei": str(winner.reward if winner else 0),
+        }
     availability = await _fetch_availability(reader, found.project_id, measure, newest)
     return {
         **document,
@@ -177,7 +188,8 @@ def _show_competition(
     from zarathustra.cli.owner.competition_view import describe_competition, list_claims, list_submissions
     from zarathustra.sdk.competitions.host.extending import describe_last_moment
 
-    rows = describe_competition(found, competition, measure, luck)
+    winner = read(network, lambda reader: find_winner(reader, found.project_id, competition))
+    rows = describe_competition(found, competition, measure, luck, paid=winner)
     if competition.phase is Phase.REGISTRATION and network.relayers and get_ruleset(competition).allows_relayers:
         closing = asyncio.run(describe_last_moment(network, competition))
         rows = {"competition": rows["competition"], "entries close": closing} | rows
@@ -265,20 +277,20 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
     if availability is not None:
         for warning in read(network, partial(fetch_owner_warnings, project_id=ProjectId(project_id))):
             echo_warning(warning)
-    if competition.phase is Phase.WON and (
-        luck := read(network, partial(_fetch_luck, project_id=ProjectId(project_id)))
-    ):
-        click.echo(wrap(luck, indent=0), err=as_json)
+    if competition.phase is Phase.WON:
+        ending = read(network, lambda reader: _describe_win(reader, ProjectId(project_id), competition))
+        click.echo(wrap(ending, indent=0), err=as_json)
     if as_json:
         document = {"project_id": project_id, "status": found.status, "champion_index": found.champion_index}
-        echo_json(document | (availability.to_dict() if availability else {}))
+        echo_json(document | (availability.to_dict() if availability else {"state": name_state(found, competition)}))
 
 
-async def _fetch_luck(reader: Reader, project_id: ProjectId) -> str:
+async def _describe_win(reader: Reader, project_id: ProjectId, competition: Competition) -> str:
     from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
-    return await describe_luck(reader, project_id, await fetch_measure(reader, project_id))
+    luck = await describe_luck(reader, project_id, await fetch_measure(reader, project_id))
+    return f"The prize is {await find_winner(reader, project_id, competition)}. {luck}"
 
 
 def _describe_change(
@@ -286,7 +298,7 @@ def _describe_change(
 ) -> str:
     if availability is None:
         claims = f", {competition.claims} claims" if found.params.max_reward else ""
-        return f"{found.status.name}, {describe_progress(found, competition)}{claims}"
+        return f"{name_state(found, competition)}, {describe_progress(found, competition)}{claims}"
     champion = f"champion {found.champion_index} with {_format_champion(found, measure)}"
     lines = [f"{availability.state}, {champion}, {found.submission_count - 1} submissions"]
     if availability.note and found.status is not ProjectStatus.BASELINE:
@@ -413,15 +425,16 @@ async def _fetch_row(reader: Reader, found: Listing, newest: ProjectId) -> tuple
     if found.competition:
         from zarathustra.cli.owner.competition_view import format_best_score
 
-        is_ranked = found.competition.is_released and not project.params.max_reward
-        status = "RANKED" if is_ranked else found.competition.phase.name
-        score = format_best_score(found, measure)
+        status, score = name_phase(project, found.competition), format_best_score(found, measure)
+        if winner := await find_winner(reader, found.project_id, found.competition):
+            note = str(winner)
     elif project.status is not ProjectStatus.BASELINE:
         availability = await _fetch_availability(reader, found.project_id, measure, newest)
         status, reward = availability.state, availability.offer.reward
         note = "" if project.status in (ProjectStatus.CLOSED, ProjectStatus.CANCELLED) else availability.note
     entries = "?" if found.competition and found.registered is None else found.entries
-    return (found.project_id, title, status, score, found.format_amount(reward), entries), note
+    is_over = found.competition is not None and found.competition.phase.is_over
+    return (found.project_id, title, status, score, NO_VALUE if is_over else found.format_amount(reward), entries), note
 
 
 def _describe_submission(entry: Entry, measure: "Measure") -> tuple[object, ...]:

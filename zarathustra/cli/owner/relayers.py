@@ -64,13 +64,17 @@ def pay(
     address, steps = account.address, Steps(as_json=as_json)
     plan = read(network, lambda reader: plan_late_payments(reader, address, project_id, budget))
     show_plan(steps, plan)
+    if plan.has_only_outdated_relayers and not plan.accepted:
+        why = "no relayer can serve this competition until its operator upgrades it"
+        raise Retry(Reason.RELAYER_FAILED, why).with_own_remedy()
     if plan.cost and not yes:
         if as_json or not sys.stdin.isatty():
             raise click.UsageError("cannot ask for confirmation here; add --yes")
         click.confirm("pay", abort=True)
     paid = act(network, account.unlock(), lambda client: send_payments(client, project_id, plan, print_warning))
     if not paid:
-        raise Retry(Reason.RELAYER_FAILED, f"no relayer has confirmed a payment for project {project_id}")
+        why = f"no relayer has confirmed a payment for project {project_id}: try again later"
+        raise Retry(Reason.RELAYER_FAILED, why).with_own_remedy()
     show_paid(steps, paid)
     steps.finish()
 

@@ -31,7 +31,8 @@ def leaderboard(network: Network, project_id: int, limit: int, verify: bool, as_
     boards = read(network, lambda reader: fetch_leaderboards(reader, project))
     if verify:
         if (public := boards.public) is None:
-            raise Invalid(Reason.NOT_FOUND, f"project {project_id} has no public leaderboard to recompute")
+            why = f"project {project_id} has no public leaderboard to recompute"
+            raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         with showing_progress(f"scoring {len(public.rows):,} files of predictions"):
             read(network, lambda reader: verify_leaderboard(reader, project, public))
     if as_json:

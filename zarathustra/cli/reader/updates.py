@@ -3,6 +3,7 @@
 import click
 
 from zarathustra.cli.context import ID, echo_json, json_option, network_option
+from zarathustra.cli.output import echo_warning
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import ProjectId
@@ -47,5 +48,5 @@ async def _fetch(reader: Reader, project_id: ProjectId) -> tuple[list[Update], s
     try:
         return found, await fetch_write_up(reader, project_id)
     except Retry as error:
-        click.echo(f"warning: cannot look for the winner's write-up: {error}", err=True)
+        echo_warning(f"The winner's write-up may be missing: {error.explain()}.")
         return found, None

@@ -6,6 +6,7 @@ from typing import Final
 
 import click
 
+from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_command_result, json_option, network_option
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId, SubmissionIndex
@@ -26,10 +27,15 @@ REFUSED: Final = 1
 def verify(network: Network, subject: str, submission: int | None, save: Path | None, as_json: bool) -> None:
     """Verify the operators' verdict on a submission by scoring it again locally.
 
-    Pass a project id and a submission number, or a receipt file. The command checks the seed, votes, report, scores and
-    outcome, and in a competition also the test set, the claim and the reward. It uses the same entries, data and code
-    as the operators. The exit status is 1 if a check fails.
+    Pass a project id and a submission number, or a receipt file. With only a project id, it verifies the winner or the
+    current champion. The command checks the seed, votes, report, scores and outcome, and in a competition also the test
+    set, the claim and the reward. It uses the same entries, data and code as the operators. The exit status is 1 if a
+    check fails.
     """
+    chosen = {}
+    if submission is None and subject.isdecimal() and not Path(subject).is_file():
+        submission = _find_champion(network, ProjectId(ID.convert(subject, None, None)))
+        chosen = {"submission": f"{submission} of project {subject}"}
     if submission is None:
         if save is not None:
             raise click.UsageError("--save needs a project and a submission")
@@ -44,7 +50,17 @@ def verify(network: Network, subject: str, submission: int | None, save: Path | 
             write_file(save, build_receipt(evidence))
         named = {"project_id": project_id, "submission": submission}
         problems = check_evidence(evidence)
-    rows = {name: problem or "ok" for name, problem in problems.items()}
+    rows = chosen | {name: problem or "ok" for name, problem in problems.items()}
     echo_command_result({**named, "checks": problems}, rows, as_json=as_json)
     if any(problems.values()):
         sys.exit(REFUSED)
+
+
+def _find_champion(network: Network, project_id: ProjectId) -> SubmissionIndex:
+    index = read(network, lambda reader: reader.market.fetch_project(project_id)).champion_index
+    if index == BASELINE_INDEX:
+        raise click.UsageError(
+            f"project {project_id} has no winner, so add the number of a submission. "
+            f"`zarathustra project show {project_id}` lists them."
+        )
+    return index

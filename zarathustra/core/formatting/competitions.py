@@ -81,7 +81,7 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
         Stage.REFUNDABLE: "Your bond in project {project} can be refunded.",
         Stage.WON: (
-            "You won project {project}, and your bond is back in your account. Collect the reward with "
+            "You won project {project}{amount}. Your bond is back in your account. Collect the prize with "
             "`zarathustra account withdraw{token}`."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You keep your bond.",
@@ -116,7 +116,7 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
         Stage.VERIFYING: "Operators are verifying your entry, which is submission {index} of project {project}.",
         Stage.WON: (
-            "You won project {project}. Unless you have named an address for the prize already, collect it with "
+            "You won project {project}{amount}. Unless you have named an address for it already, collect it with "
             "`zarathustra account withdraw{token} --to ADDRESS`."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You paid nothing.",
@@ -168,8 +168,8 @@ _HELD_IN_CLASS: Final = (
     "long as the server that has it keeps running."
 )
 _WON_FOR_PAYEE: Final = (
-    "You won project {project}. The prize is credited to {payee}, and a relayer sends it there. If it does not arrive, "
-    "run `zarathustra account withdraw{token} --to {payee}`."
+    "You won project {project}{amount}. The prize is credited to {payee}, and a relayer sends it there. If it does not "
+    "arrive, run `zarathustra account withdraw{token} --to {payee}`."
 )
 _CHECKING: Final = (
     "Operators are checking the test set of project {project}, and claims open once it passes. Keep `zarathustra "
@@ -191,7 +191,7 @@ def describe_keeper(url: str) -> str:
     )
 
 
-def explain_stage(
+def explain_stage(  # noqa: PLR0913  (one keyword for each fact that changes the text)
     stage: Stage,
     competition: Competition,
     project_id: ProjectId,
@@ -201,11 +201,12 @@ def explain_stage(
     is_held: bool = False,
     has_prize: bool = True,
     payee: str = "",
+    amount: str = "",
 ) -> str:
     """Return a message that gives an entrant's status in a competition, the next step and its deadline.
 
     `token` names the prize's ERC-20 token. With `is_free` a relayer pays, and with `is_held` it also has the entry.
-    `payee` is the wallet that the prize was credited to.
+    `payee` is the wallet that the prize was credited to, and `amount` is a winner's formatted prize.
     """
     paying = {**_STAGES, **get_ruleset(competition).stage_texts}
     text = (_HELD_STAGES if is_held else _FREE_STAGES if is_free else paying)[stage]
@@ -216,8 +217,18 @@ def explain_stage(
     if stage is Stage.WON and payee:
         text = _WON_FOR_PAYEE
     return text.format(
-        project=project_id, payee=payee, token=token and f" --token {token}", **_build_template_fields(competition)
+        project=project_id,
+        payee=payee,
+        token=token and f" --token {token}",
+        amount=amount and f" and a prize of {amount}",
+        **_build_template_fields(competition),
     )
+
+
+def explain_collected_prize(project_id: ProjectId, amount: str, payee: str) -> str:
+    """Return the status of a winner whose prize has left the contract, so that there is nothing to withdraw."""
+    where = f"paid out to {payee}" if payee else "paid out"
+    return f"You won project {project_id} and a prize of {amount}, which has been {where}."
 
 
 def explain_provisional_entry(project_id: ProjectId) -> str:

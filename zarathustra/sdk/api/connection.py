@@ -1,8 +1,6 @@
 """Runs the asynchronous SDK from synchronous code, even in a thread that already has an event loop."""
 
-import asyncio
 from collections.abc import Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -11,12 +9,14 @@ from zarathustra.core.reasons import Reason
 from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, read_password
 from zarathustra.sdk.accounts.sign_ins import has_switched_profile
+from zarathustra.sdk.api.python_callers import advising_python
 from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.network.config import Network, NetworkFile
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
+from zarathustra.system.sync_runner import run_in_thread
 
 if TYPE_CHECKING:
     from zarathustra.sdk.network.web3 import Web3Connector
@@ -89,7 +89,8 @@ class Connection:
                 return await work(client, self._tickets)
 
         opened = self._door.open_client(self.settings) if self._door else open_client(self.settings, self._unlock())
-        return run_sync(run_with_client())
+        with advising_python():
+            return run_in_thread(run_with_client(), interrupts_computation=False)
 
     def _unlock(self) -> EcdsaSecretKey:
         """Return the account's key. The password is requested only once."""
@@ -103,22 +104,6 @@ class Connection:
 
 
 def run_sync(work: Coroutine[Any, Any, T]) -> T:
-    """Run a coroutine in a new thread, because a notebook's thread already runs an event loop. Ctrl-C cancels it."""
-    loop = asyncio.new_event_loop()
-    task = loop.create_task(work)
-    with ThreadPoolExecutor(max_workers=1) as threads:
-        running = threads.submit(_run_to_end, loop, task)
-        try:
-            return running.result()
-        except KeyboardInterrupt:
-            loop.call_soon_threadsafe(task.cancel)
-            raise
-
-
-def _run_to_end(loop: asyncio.AbstractEventLoop, task: asyncio.Task[T]) -> T:
-    try:
-        return loop.run_until_complete(task)
-    finally:
-        loop.run_until_complete(loop.shutdown_asyncgens())
-        loop.run_until_complete(loop.shutdown_default_executor())
-        loop.close()
+    """Run a coroutine that pays nothing, even in a notebook. Ctrl-C stops it, and its advice is worded for Python."""
+    with advising_python():
+        return run_in_thread(work)

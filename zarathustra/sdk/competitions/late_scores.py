@@ -32,7 +32,8 @@ async def fetch_late_place(reader: Reader, project_id: ProjectId, score: Micro, 
     rows = ranking.rows if ranking else await _rank_claims(reader, project_id, baseline)
     is_over = (await reader.holdout.fetch_competition(project_id)).phase.is_over
     entrants = 1 + sum(row.score is not None for row in rows)
-    return LatePlace(find_place(rows, score), entrants, is_over, has_ranking=ranking is not None)
+    tied = next((row.place for row in rows if row.score == score), None)
+    return LatePlace(find_place(rows, score), entrants, is_over, has_ranking=ranking is not None, tied_place=tied)
 
 
 async def _rank_claims(reader: Reader, project_id: ProjectId, baseline: Micro) -> Sequence[RankingRow]:

@@ -22,7 +22,7 @@ from zarathustra.relaying.ranking import Result, rank_board, rank_results
 from zarathustra.relaying.responses import Baseline, Board, BoardRow, Evidence, Placement, Ranking, RankingRow
 from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_split, score_baseline
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
+from zarathustra.sdk.competitions.relayer_formats import rank_relayers, require_capable_relayer
 from zarathustra.sdk.competitions.revocations import fetch_revoked_accounts
 from zarathustra.sdk.competitions.score_values import FinalRow, PublicRow, to_value
 from zarathustra.sdk.network.client import Reader
@@ -51,7 +51,7 @@ class Leaderboards:
         measure: The metric. Its `to_value` converts a score to the metric's own unit.
         public: The scores on the public rows, which are not test rows. None if the competition has no such rows.
         final: The ranking on the test set. None until that is released.
-        rule: The score that wins and what it earns, in words.
+        rule: The score that wins and what it earns, in words. After a win, the amount that was paid.
         teams: The members' names of each entrant that has signed a list of them.
         is_invited: Whether entrants are invited. Tables then show their accounts, because they choose their own names.
         host_grades: Whether this is a class whose host grades the entries, and need not release the test set.
@@ -128,7 +128,8 @@ class Leaderboards:
 
 
 def _name(place: int, account: Address, name: str, own: Address | None) -> tuple[str, str]:
-    return str(place), (name or _shorten(account)) + " (you)" * (account == own)
+    label = name or _shorten(account)
+    return str(place), f"{label} (you)" if account == own else label
 
 
 def _shorten(account: Address) -> str:
@@ -138,7 +139,7 @@ def _shorten(account: Address) -> str:
 
 def _describe_result(row: RankingRow) -> tuple[str, str, str]:
     move = NO_VALUE if row.move is None else f"{row.move:+}" if row.move else "0"
-    return VOUCHED_BY[row.evidence], move, "winner" * row.is_winner
+    return VOUCHED_BY[row.evidence], move, "winner" if row.is_winner else ""
 
 
 def format_table(names: Sequence[str], rows: Sequence[Sequence[str]], *, total: int) -> str:
@@ -146,7 +147,9 @@ def format_table(names: Sequence[str], rows: Sequence[Sequence[str]], *, total: 
         return "No entries yet."
     widths = [max(map(len, column)) for column in zip(names, *rows, strict=True)]
     lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in (names, *rows)]
-    return "\n".join(lines + [f"and {total - len(rows):,} more"] * (total > len(rows)))
+    if total > len(rows):
+        lines.append(f"and {total - len(rows):,} more")
+    return "\n".join(lines)
 
 
 def format_public_score(measure: Measure, score: int | None, baseline: Baseline | None) -> str:
@@ -186,6 +189,7 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
     relayers = await rank_relayers(reader, project_id)
     board, ranking = await try_relayers(relayers, fetch_both)
     if board is None and ranking is None and await fetch_split(reader, project_id):
+        await require_capable_relayer(reader, project_id)
         await find_leaderboard_host(reader.network, project_id)  # raises why the leaderboard is missing
     terms = await fetch_prize_terms(reader, project_id)
     convert = partial(to_value, terms.measure)
@@ -204,6 +208,8 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
     teams = await _fetch_teams(relayers, {row.account for one in (board, ranking) if one for row in one.rows})
     rule = "" if competition.phase.is_over else terms.describe()
+    if terms.winner:
+        rule = f"The winner got {terms.winner.amount}."
     host_grades = bool(terms.metadata and terms.metadata.host_grades) and not terms.project.max_reward
     return Leaderboards(terms.measure, board, ranking, rule, teams, competition.is_by_invitation, host_grades)
 

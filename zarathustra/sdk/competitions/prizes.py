@@ -8,6 +8,7 @@ from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import Metadata
+from zarathustra.sdk.competitions.winners import NOT_PAID, Winner, find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_baseline_test_score, fetch_metadata
 from zarathustra.sdk.projects.prize_and_bond import build_prize
@@ -25,6 +26,7 @@ class PrizeTerms:
     measure: Measure
     metadata: Metadata | None = None
     baseline_test_score: Micro | None = None
+    winner: Winner | None = None
 
     @property
     def prize(self) -> Prize:
@@ -38,7 +40,9 @@ class PrizeTerms:
         return "prize" if self.project.max_reward else "rules"
 
     def describe(self) -> str:
-        """Say which score wins, what it earns, and which score earns the whole prize."""
+        """Say which score wins, what it earns, and which score earns the whole prize. At the end, say who won what."""
+        if self.competition.phase.is_over and self.project.max_reward:
+            return str(self.winner or NOT_PAID)
         return self.prize.describe()
 
 
@@ -56,4 +60,5 @@ async def fetch_prize_terms(reader: Reader, project_id: ProjectId) -> PrizeTerms
     token = await reader.tokens.fetch(project.token)
     metadata = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
     measured = await fetch_baseline_test_score(reader, project_id, competition)
-    return PrizeTerms(project, competition, token, await fetch_measure(reader, project_id), metadata, measured)
+    measure, winner = await fetch_measure(reader, project_id), await find_winner(reader, project_id, competition)
+    return PrizeTerms(project, competition, token, measure, metadata, measured, winner)

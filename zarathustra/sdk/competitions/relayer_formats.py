@@ -5,13 +5,14 @@ Such a relayer still offers its services, and declines each model only when it a
 
 from contextlib import suppress
 
-from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.relayers import ask_relayers, list_relayers_of
+from zarathustra.sdk.network.relayers import ask_relayers, list_relayers, list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec
 
 
@@ -22,6 +23,23 @@ async def fetch_format_objection(reader: Reader, project_id: ProjectId, info: Re
             spec = await fetch_spec(reader, project_id, "architecture", "evaluator")
             return info.find_format_objection(spec.opt_in_formats)
     return ""
+
+
+async def fetch_objection_of_all(reader: Reader, project_id: ProjectId) -> str:
+    """Return why no relayer of the network can score a competition, or "" if one can, or might once it responds."""
+
+    async def fetch_objection(relayer: RelayerClient) -> str:
+        return await fetch_format_objection(reader, project_id, await relayer.fetch_info())
+
+    objections, errors = await ask_relayers(list_relayers(reader.network), fetch_objection)
+    return objections[0] if objections and all(objections) and not errors else ""
+
+
+async def require_capable_relayer(reader: Reader, project_id: ProjectId) -> None:
+    """Raise Invalid(RELAYER_DECLINED) if every relayer is too old to keep a competition's leaderboard."""
+    if objection := await fetch_objection_of_all(reader, project_id):
+        why = f"{objection}, so there can be no leaderboard until its operator upgrades it"
+        raise Invalid(Reason.RELAYER_DECLINED, why).with_own_remedy()
 
 
 async def rank_relayers(reader: Reader, project_id: ProjectId, *, first: str = "") -> list[RelayerClient]:

@@ -50,7 +50,7 @@ from zarathustra.sdk.projects.folder import (
     read_project_model,
 )
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 
 async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int | None = None) -> Predictor:
@@ -67,7 +67,7 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId, champion: int |
     try:
         copy.save()
     except OSError as error:
-        get_logger(component="predict").warning("Cannot keep a local copy of the model", error=str(error))
+        warn_user(f"The model cannot be kept on this machine, so it will be downloaded again next time: {error}.")
     return predictor
 
 

@@ -29,6 +29,7 @@ from zarathustra.store.fetch import Fetcher
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.store.writer import Writer
 from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 
 @dataclass(frozen=True)
@@ -153,7 +154,7 @@ def _can_write_to_ipfs(*, warns: bool) -> bool:
     """Return whether the IPFS client is installed, and warn once if not. Files then go straight to operators."""
     is_installed = find_spec("ipfshttpclient") is not None
     if warns and not is_installed:
-        get_logger().warning(describe_missing_ipfs_client())
+        warn_user(describe_missing_ipfs_client())
     return is_installed
 
 

@@ -13,7 +13,7 @@ from zarathustra.core.project import Project, ProjectStatus, Submission, Submiss
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.pacing import OncePerBlock
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 POLL_SECONDS: Final = 1.0
 
@@ -73,7 +73,7 @@ async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
 
 
 async def _poll_until(fetch: Callable[[], Awaitable[T]], is_done: Callable[[T], bool]) -> T:
-    log, answers = get_logger(component="watch"), poll(fetch)
+    answers = poll(fetch)
     is_answered = True
     while True:
         answer = await anext(answers)
@@ -81,5 +81,5 @@ async def _poll_until(fetch: Callable[[], Awaitable[T]], is_done: Callable[[T], 
             if is_done(answer):
                 return answer
         elif is_answered:  # once for each outage
-            log.warning("Node does not answer; still waiting", reason=answer.reason.code, error=str(answer))
+            warn_user(f"The chain's node does not answer, so the wait goes on: {answer.explain()}.")
         is_answered = not isinstance(answer, Retry)

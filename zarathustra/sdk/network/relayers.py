@@ -83,7 +83,8 @@ async def find_leaderboard_host(network: Network, project_id: ProjectId) -> Rela
 
     async def require_labels(relayer: RelayerClient) -> RelayerClient:
         if not (await relayer.fetch_offer(project_id)).has_leaderboard:
-            raise Invalid(Reason.NOT_FOUND, f"the host has not given any relayer the labels of project {project_id}")
+            why = f"the host has not given any relayer the labels of project {project_id}"
+            raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         return relayer
 
     return await try_relayers(list_relayers(network), require_labels)

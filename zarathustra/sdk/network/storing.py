@@ -11,6 +11,7 @@ from zarathustra.gateways.uploads import GatewayUploader, build_named_upload
 from zarathustra.runtime.uploads.sender import PROXY_LIMIT
 from zarathustra.sdk.network.client import Client, describe_missing_ipfs_client
 from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 NO_ROOM: Final = frozenset({Reason.STORE_FULL.code, Reason.OVERSIZE.code})
 
@@ -42,7 +43,7 @@ async def storing_files(
             serving = await gateways.restore([build_named_upload(file) for file in files], first=replicas.holders)
             serving.require_enough("the project's files")
         except Retry as error:  # not raised, because the caller must learn that its transaction succeeded
-            get_logger(component="publish").warning("Few gateways serve the project's files yet", error=str(error))
+            warn_user(f"The project is published, but few gateways serve its files yet: {error.explain()}.")
 
 
 async def store_named_files(client: Client, files: Sequence[bytes]) -> None:
@@ -79,6 +80,7 @@ def report_unreachable_gateways(client: Client, error: Retry) -> None:
 
     That is normal on a local test network: its gateways have container names, and the node is its operators' store.
     """
-    log = get_logger(component="upload")
-    report = log.info if client.reader.network.allows_local_gateways else log.warning
-    report("Keep your IPFS node online for the operators", error=str(error))
+    if client.reader.network.allows_local_gateways:
+        get_logger(component="upload").info("Keep your IPFS node online for the operators", error=str(error))
+    else:
+        warn_user(f"Keep your IPFS node online for the operators: {error.explain()}.")

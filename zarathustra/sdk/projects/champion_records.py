@@ -11,7 +11,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex
 from zarathustra.sdk.network.client import Reader
 from zarathustra.system.config_folder import list_records, read_record, save_record
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class ChampionRecord:
     def save(self) -> None:
         """Record that the contributor may have trained against this champion."""
         if not save_record(f"champions/{self.project}", self.champion):
-            get_logger().warning("Your configuration folder is not writable, so `submit` cannot notice a new champion")
+            warn_user("Your configuration folder is not writable, so `submit` cannot notice a new champion.")
 
     def list_seen(self) -> set[str]:
         """Return all of the project's champions that this machine has recorded."""

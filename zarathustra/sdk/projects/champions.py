@@ -66,7 +66,7 @@ async def select_champion(
         return index, ChampionReview()
     choices = ", ".join(["0 (the baseline)", *map(str, await reader.market.fetch_winners(project_id))])
     why = f"submission {index} was never the champion of project {project_id}: choose from {choices}"
-    raise Invalid(Reason.NOT_FOUND, why)
+    raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
 
 
 async def review_champions(reader: Reader, project_id: ProjectId) -> ChampionReview:

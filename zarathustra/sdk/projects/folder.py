@@ -31,6 +31,7 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.system.manual import link_pages
 
 ARCHITECTURE: Final = "architecture.json"
 EVALUATOR: Final = "evaluator.json"
@@ -90,7 +91,12 @@ def _allows_int16(spec: ProjectSpec) -> bool:
 
 def load_terms(folder: Path, limits: MarketLimits, token: Token | None = None) -> Terms:
     """Load `terms.toml` from an owner's folder, as `parse_terms` reads it. Raises Invalid."""
-    return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits, token)
+    text = read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES)
+    try:
+        return parse_terms(text, limits, token)
+    except Invalid as error:
+        error.add_note(Reason.BAD_TERMS.long)  # the message names only the key, and this names the file
+        raise
 
 
 def read_project_model(path: Path, spec: ProjectSpec, base: bytes = b"") -> bytes:
@@ -169,6 +175,8 @@ def require_empty(folder: Path) -> None:
 
 def write_folder(folder: Path, files: Mapping[str, bytes]) -> list[Path]:
     """Write a project's files. A marker file lists them until all are written, so a killed run can be repeated."""
+    if TERMS in files:  # its comments cite the manual
+        files = {**files, TERMS: link_pages(files[TERMS].decode()).encode()}
     marker = folder / UNFINISHED
     for path in _list_leftovers(folder):
         if path != marker:

@@ -12,7 +12,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.project import Project, Submission
+from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata, restore_terms
 from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
@@ -69,6 +69,19 @@ class Listing:
     def format_amount(self, amount: Wei) -> str:
         """Format an amount in the currency that the project pays in: ETH or an ERC-20 token."""
         return self.token.format(amount)
+
+
+def name_phase(project: Project, competition: Competition) -> str:
+    """Return a competition's phase as one word. One without a prize is RANKED once its test set is released."""
+    is_ranked = competition.is_released and not project.params.max_reward
+    return "RANKED" if is_ranked else competition.phase.name
+
+
+def name_state(project: Project, competition: Competition) -> str:
+    """Return a competition's status as one word. Its project stays OPEN on chain long after entries have closed."""
+    has_closed_entries = competition.phase not in (Phase.NONE, Phase.REGISTRATION)
+    is_open_on_chain = project.status is ProjectStatus.OPEN
+    return name_phase(project, competition) if has_closed_entries and is_open_on_chain else project.status.name
 
 
 def describe_progress(project: Project, competition: Competition) -> str:

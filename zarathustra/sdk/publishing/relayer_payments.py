@@ -26,7 +26,7 @@ from zarathustra.sdk.publishing.relayer_quotes import (
     fetch_quotes,
 )
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, retry
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 REPORT_SECONDS: Final = 30.0  # the relayer's node may lag behind the owner's
 
@@ -41,8 +41,8 @@ async def pay_relayers(client: Client, project_id: ProjectId, budget: RelayerBud
 def log_plan(plan: FreeEntryPlan) -> None:
     """Log the quotes and their outcome, so that a script shows them before it pays."""
     for quote in plan.quotes:
-        get_logger().warning(f"The relayer {quote.describe()}")
-    get_logger().warning(plan.describe().replace("\n", " "))  # the log would escape a line break
+        warn_user(f"The relayer {quote.describe()}")
+    warn_user(plan.describe().replace("\n", " "))  # the log would escape a line break
 
 
 async def plan_late_payments(

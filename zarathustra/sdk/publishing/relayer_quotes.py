@@ -70,6 +70,7 @@ class RelayerQuote:
     min_price: Wei | None = None
     entrants: int | None = None
     lacks_time: bool = False  # the relayer itself has cut `entrants`, to those whose models it can score
+    is_outdated: bool = False  # its release cannot serve this competition, whatever it is paid
 
     def describe(self) -> str:
         if self.is_paid:
@@ -91,6 +92,10 @@ class FreeEntryPlan:
     @property
     def accepted(self) -> list[RelayerQuote]:
         return [quote for quote in self.quotes if quote.is_paid or not quote.problem]
+
+    @property
+    def has_only_outdated_relayers(self) -> bool:
+        return bool(self.quotes) and all(quote.is_outdated for quote in self.quotes)
 
     @property
     def cost(self) -> Wei:
@@ -130,6 +135,8 @@ class FreeEntryPlan:
         loss = "need ETH for gas, and the bond to claim" if self.request.prize else "get no rank"
         if not self.quotes:
             return f"Entry is not free, because the network has no relayer. Entrants {loss}."
+        if self.has_only_outdated_relayers:
+            return f"Entry is not free, because the network's relayers are too old for this project. Entrants {loss}."
         return (
             f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}, until "
             "you run `project pay-relayers`."
@@ -168,7 +175,7 @@ async def _fetch_quote(
     try:
         info = await relayer.fetch_info()
         if objection := info.find_format_objection(formats):
-            return RelayerQuote(relayer.url, problem=objection)
+            return RelayerQuote(relayer.url, problem=objection, is_outdated=True)
         if not get_relayer_release(info.protocol).gives_quotes:
             return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted entry")
         quote = await relayer.fetch_quote(request)
@@ -178,7 +185,8 @@ async def _fetch_quote(
         return RelayerQuote(relayer.url, problem=error.message or error.reason.code)
     has_large_base = request.workload is not None and request.workload.base_bytes > MAX_DATA_BYTES
     if has_large_base and quote.entrants is None:
-        return RelayerQuote(relayer.url, problem="it runs release 0.8.0 or earlier, and cannot load a base this large")
+        problem = "it runs release 0.8.0 or earlier, and cannot load a base this large"
+        return RelayerQuote(relayer.url, problem=problem, is_outdated=True)
     asked = RelayerQuote(
         relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid, min_price=smallest.price
     )

@@ -14,7 +14,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.turns import RESTORE_TICKET
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.owner_code.consent import Consent
 from zarathustra.sdk.evaluation.dry_runs import OTHER_FROZEN_WEIGHTS, Trial, check_cap_loss, try_model
@@ -24,7 +24,7 @@ from zarathustra.sdk.projects.champion_records import ChampionRecord, fetch_cham
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.attempts import Attempts
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
-from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.system.terminal import Confirm, confirm_always
 
 STOP_REASONS: Final = (Reason.NEW_CHAMPION, Reason.BOND_AT_RISK)
@@ -90,11 +90,17 @@ class ChampionCheck:
         project_id, failure = attempts.ticket.project_id, ""
         situation = await self._fetch_situation(record, attempts)
         if situation.has_new_champion and not situation.is_copy:
-            news = f"submission {situation.champion} has become the champion since you started"
-            self.notify(Notice("new champion", news, {"new_champion": situation.champion}))
+            self.notify(await self._describe_new_champion(situation.champion, attempts.ticket))
         if decide_commit(situation).step is Step.DRY_RUN:
             situation, failure = await self._add_dry_run(situation, project_id, model)
         await self._act(decide_commit(situation), situation, project_id, failure)
+
+    async def _describe_new_champion(self, index: SubmissionIndex, ticket: Ticket) -> Notice:
+        champion = await self.reader.market.fetch_submission(ticket.project_id, index)
+        facts = {"new_champion": index}
+        if champion.contributor == ticket.contributor:
+            return Notice("to beat", f"your own submission {index}, which is the champion", facts)
+        return Notice("new champion", f"submission {index} has become the champion since you started", facts)
 
     async def _fetch_situation(self, record: ChampionRecord, attempts: Attempts) -> Situation:
         project_id, cid = attempts.ticket.project_id, attempts.ticket.parameters_cid
@@ -139,7 +145,7 @@ class ChampionCheck:
         why = _describe_risk(risk, situation, project_id, failure)
         if step is Step.STOP:
             override = "To accept that, submit again" if risk is Risk.CAPPED else OVERRIDE
-            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {override}")
+            raise Invalid(Reason.NEW_CHAMPION, f"{why}. {override}").with_own_remedy()
         self.notify(build_warning(f"{why[0].upper()}{why[1:]}."))
         if step is Step.ASK and risk not in self._confirmed:
             project = await self.reader.market.fetch_stored_project(project_id)

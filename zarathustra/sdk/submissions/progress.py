@@ -13,6 +13,7 @@ from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import SubmissionCommitted, SubmissionSettled, TaskOpened, TaskSubmitted
 from zarathustra.core.formatting.explanations import explain_baseline, explain_outcome
+from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Submission
@@ -22,6 +23,7 @@ from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, Projec
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.accounts.rewards import Reward, fetch_reward
+from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import Entry, fetch_entry
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
@@ -44,6 +46,7 @@ class Progress:
         miss: Why a model of a continuous project got NOT_IMPROVED. `explanation` includes it.
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
         reduction: Why the cap reduced that reward, if it did. `explanation` includes it.
+        prize: The formatted amount that the submission has won in a finished competition, if it has.
     """
 
     project_id: ProjectId
@@ -57,6 +60,7 @@ class Progress:
     miss: str = ""
     reward: Reward | None = None
     reduction: str = ""
+    prize: str = ""
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
@@ -64,7 +68,7 @@ class Progress:
             rows["outcome"] = f"{self.submission.outcome.name}: {self.explanation}"
         if self.reward:
             rows["reward"] = str(self.reward)
-        return format_rows(rows)
+        return format_rows({label: to_python(text, in_competition=self.is_claim) for label, text in rows.items()})
 
     @property
     def status(self) -> str:
@@ -76,6 +80,8 @@ class Progress:
         """What the outcome means and what to do next."""
         if self.index == BASELINE_INDEX:
             return explain_baseline(self.submission.outcome, self.reason)
+        if self.prize:
+            return f"Operators confirmed the claim on the hidden test set, and it has won {self.prize}."
         if self.reduction:
             return f"{explain_outcome(self.submission.outcome)} {self.reduction}"
         return explain_outcome(
@@ -100,6 +106,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     has_won = submission.outcome is Outcome.IMPROVED and index != BASELINE_INDEX and not competition.deadline
     is_miss = submission.outcome is Outcome.NOT_IMPROVED and index != BASELINE_INDEX and not competition.deadline
     reward = await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None
+    winner = await find_winner(reader, project_id, competition) if index == project.champion_index else None
     return Progress(
         project_id=project_id,
         index=index,
@@ -112,6 +119,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         miss=await _fetch_miss(reader, project_id, submission, project.min_gain) if is_miss else "",
         reward=reward,
         reduction=_explain_reduction(project, submission, reward) if reward else "",
+        prize=winner.amount if winner else "",
     )
 
 

@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 PERMANENT_REVERTS: Final = frozenset({"RevealTooLate", "WrongCommitment", "NotContributor", "BadSignature"})
 
@@ -30,7 +30,7 @@ Notify = Callable[[Notice], None]
 
 def log_notice(notice: Notice) -> None:
     """Log a notice as a warning, so that scripts and notebooks show it by default."""
-    get_logger().warning(f"{notice.label.capitalize()}: {notice.text}")
+    warn_user(f"{notice.label.capitalize()}: {notice.text}")
 
 
 def skip_repeats(notify: Notify) -> Notify:

@@ -38,7 +38,9 @@ from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_fold
 from zarathustra.kinds.registry import find_guide
 from zarathustra.kinds.scripts import build_training_files
 from zarathustra.legacy.competitions.texts import describe_weaker_rules
+from zarathustra.sdk.competitions.leaderboard_rows import fetch_leaderboard_files
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
+from zarathustra.sdk.competitions.relayer_formats import fetch_objection_of_all
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
@@ -161,6 +163,7 @@ async def _pull_files(
     packages = find_packages(artefacts.evaluator, artefacts.data)
     _warn_of_hidden_code(contents, packages, notify)
     contents |= kit
+    contents |= await fetch_leaderboard_files(reader, project_id, spec)
     additions = [describe_saving(spec, artefacts.base)]
     if champion is not None:
         additions.append(CHOSEN_CHAMPION.format(index=index))
@@ -231,6 +234,8 @@ async def build_starter_kit(
         is_private=reader.network.is_private,
         chain_id=reader.deployment.chain_id,
         has_own_module=spec.has_own_module,
+        inputs={item.id: item.shape for item in spec.architecture.inputs},
+        outputs=dict(zip(spec.architecture.outputs, spec.architecture.output_shapes, strict=True)),
         block_seconds=block_seconds,
         closes_at=datetime.fromtimestamp(min(closes_s, LAST_SECOND), UTC),
     )
@@ -253,12 +258,13 @@ async def build_starter_kit(
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
         brief = replace(
             brief,
-            has_relayer=bool(reader.network.relayers),
+            has_relayer=bool(reader.network.relayers) and not await fetch_objection_of_all(reader, project_id),
             has_release_key=about.release_key is not None,
             counts_best=about.counts_best,
             released_by=about.released_by,
             host_grades=about.host_grades,
             dataset=about.dataset,
+            leaderboard_rows=about.leaderboard.rows if about.leaderboard else 0,
             counted_labels=_find_counted_labels(spec),
         )
         if project.status is ProjectStatus.BASELINE:  # unlike a submission, an entry need not wait for that score

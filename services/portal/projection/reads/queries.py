@@ -42,6 +42,7 @@ from services.portal.projection.tables import (
     BOUND,
     CLAIM_RANKING,
     DATA_FILES,
+    EVALUATOR_FORMAT,
     IS_SHOWN,
     METADATA,
     NAMES,
@@ -156,6 +157,13 @@ async def read_parameters_form(connection: AsyncConnection, project_id: int) -> 
     is_wanted = and_(files.c.kind == ARCHITECTURE, files.c.cid == projects.c.architecture_cid)
     query = select(files.c.document).join_from(projects, files, is_wanted).where(projects.c.project_id == project_id)
     return msgspec.json.decode(await connection.scalar(query) or b"null", type=ParametersForm | None)
+
+
+async def read_evaluator_format(connection: AsyncConnection, project_id: int) -> str:
+    """Return the opt-in format of a project's evaluator; empty if it needs none, or has not been fetched."""
+    is_wanted = and_(files.c.kind == EVALUATOR_FORMAT, files.c.cid == projects.c.evaluator_cid)
+    query = select(files.c.document).join_from(projects, files, is_wanted).where(projects.c.project_id == project_id)
+    return msgspec.json.decode(await connection.scalar(query) or b"null", type=str | None) or ""
 
 
 async def read_problem(connection: AsyncConnection, project: Project) -> str:

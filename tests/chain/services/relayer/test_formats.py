@@ -6,6 +6,7 @@ import aiohttp
 import pytest
 
 from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest
+from tests.kit.portal.live import open_live_site
 from tests.kit.relayer import run_relayer
 from tests.kit.scoring.holdout import large_evaluator
 from zarathustra.core.errors import Invalid
@@ -17,9 +18,10 @@ from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.runtime.uploads.manifest import Manifest
 from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.competitions.host.hosting import validate_download_time
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
+from zarathustra.sdk.competitions.relayer_formats import rank_relayers, require_capable_relayer
 from zarathustra.sdk.publishing.relayer_payments import plan_late_payments
 from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
+from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import CHUNK_BYTES
 
@@ -74,6 +76,37 @@ async def test_relayer_that_lists_no_formats_is_not_paid_and_comes_last_for_entr
     assert [quote.problem for quote in plan.quotes] == ["the relayer's release is too old for evaluator/9", ""]
     assert plan.request.workload.test_set_bytes == DECLARED
     assert [(view.url, view.offer.lends) for view in views] == [(new.url, True), (old.url, False)]
+
+
+async def test_nothing_promises_the_services_of_an_only_relayer_that_is_too_old(prepared, monkeypatch, tmp_path):
+    contest = await declare_size(prepared).publish(PRIZE_TERMS)
+    market, fetch_info = contest.market, RelayerClient.fetch_info
+
+    async def fetch_without_formats(client: RelayerClient) -> RelayerInfo:
+        return replace(await fetch_info(client), formats=())
+
+    monkeypatch.setattr("services.portal.relayers.POLL_SECONDS", 0.05)
+    async with (
+        run_relayer(contest) as old,
+        open_live_site(
+            tmp_path, market.rpc, market.deployment, market.artefacts, public_relayer_urls=(old.url,)
+        ) as site,
+    ):
+        await site.wait_for("/projects/1/brief.md", "lent by the relayer")
+        monkeypatch.setattr(RelayerClient, "fetch_info", fetch_without_formats)
+        await site.wait_for("/projects/1/brief.md", "only if you claim a gain")
+        page = (await site.ask("/projects/1"))[2].decode()
+        reader = replace(contest.reader, network=replace(contest.reader.network, relayers=(old.url,)))
+        plan = await plan_late_payments(reader, contest.owner.address, PROJECT, RelayerBudget(1, "1 ETH"))
+        await pull_project(reader, PROJECT, tmp_path / "pulled")
+        with pytest.raises(Invalid, match="too old for evaluator/9, so there can be no leaderboard"):
+            await require_capable_relayer(reader, PROJECT)
+
+    assert "Enter for free" not in page
+    assert "lends the bond" not in page
+    assert "only if you claim a gain" in (tmp_path / "pulled" / "brief.md").read_text()
+    assert plan.describe().startswith("Entry is not free, because the network's relayers are too old")
+    assert "pay-relayers" not in plan.describe()
 
 
 def test_large_test_set_needs_a_task_whose_first_half_covers_its_download():

@@ -49,6 +49,9 @@ async def test_pages_and_brief_describe_the_rows(prepared, tmp_path, has_loss):
         for text in ("`org/words`", "`red`, `green`, `<b>blue` |", "the last 77", "`model.py`"):
             assert text in brief
         assert ("no live leaderboard" in brief) == has_loss
+        assert "| input shapes | `x` [rows, 6]" in brief
+    leaderboard = tmp_path / "pulled" / "leaderboard.safetensors"
+    assert (leaderboard.read_bytes() if leaderboard.exists() else b"") == contest.artefacts.leaderboard
     for text in ("org/words", "The last 77", "base.safetensors"):
         assert text in pages["/data"]
     assert ("no live leaderboard" in pages["/leaderboard"]) == has_loss

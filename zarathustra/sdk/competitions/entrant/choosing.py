@@ -142,7 +142,7 @@ class _Picker:
         matches = [ticket for ticket in self.tickets if ticket.parameters_cid.startswith(name)]
         if len(matches) != 1:
             why = f"{len(matches)} of your entries start with {name!r}; `submission choose PROJECT` lists their CIDs"
-            raise Invalid(Reason.NOT_FOUND, why)
+            raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         return matches[0].commitment
 
     async def _find_listed(self, number: int) -> bytes:
@@ -151,11 +151,13 @@ class _Picker:
         if listed.warnings:
             raise Retry(Reason.RELAYER_FAILED, f"name the entry by its CID, because {listed.warnings[0]}")
         if not 0 < number <= len(listed):
-            raise Invalid(Reason.NOT_FOUND, f"you have no entry {number}; `submission list` numbers your entries")
+            why = f"you have no entry {number}; `submission list` numbers your entries"
+            raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         entry = listed[number - 1]
         commitment = bytes.fromhex(entry.commitment[2:])
         if not (commitment in local or entry.is_stored or entry.status is EntryStatus.REGISTERED):
-            raise Invalid(Reason.NOT_FOUND, f"no relayer has entry {number}: submit its file again, and then pick it")
+            why = f"no relayer has entry {number}: submit its file again, and then pick it"
+            raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
         return commitment
 
     async def _fetch_views(self) -> tuple[list[RelayerView], list[ZarathustraError]]:

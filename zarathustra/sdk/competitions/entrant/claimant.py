@@ -65,7 +65,9 @@ class Claimant:
             if error.details.get("answer") == PROXY_LIMIT or not await self._is_last_chance(position):
                 error.add_note("No bond is paid, because the entry could not be uploaded now.")
                 raise
-            self._notify(build_warning(f"Claims close soon, so yours goes ahead although uploads fail now: {error}"))
+            self._notify(
+                build_warning(f"Claims close soon, so yours goes ahead although uploads fail: {error.explain()}.")
+            )
 
     async def claim(self, position: Position, gain: Micro) -> None:
         """Pay the bond and claim the prize."""
@@ -155,7 +157,9 @@ class Claimant:
             await (await self._find_uploads()).restore_model(self._models.read_model(ticket), salt=salt)
         except Retry as error:
             if not self._reader.network.upload_url:  # otherwise operators may well have it from there
-                self._notify(build_warning(f"Few gateways serve your entry, so keep this command running: {error}"))
+                self._notify(
+                    build_warning(f"Few gateways serve your entry, so keep this command running: {error.explain()}.")
+                )
 
     async def _upload_test_set(self, position: Position) -> None:
         test_set = await self._models.load_test_set(position.competition)

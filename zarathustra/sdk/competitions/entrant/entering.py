@@ -22,6 +22,7 @@ from zarathustra.core.competition import ClaimStatus, Phase, Stage
 from zarathustra.core.competition.entrant import count_better_claims, is_worth_claiming
 from zarathustra.core.competition.rulesets import get_ruleset
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
@@ -43,6 +44,7 @@ from zarathustra.sdk.competitions.entrant.positions import fetch_position as fet
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.registration import register as register  # noqa: PLC0414
 from zarathustra.sdk.competitions.entrant.relay import Relay
+from zarathustra.sdk.competitions.relayer_formats import fetch_objection_of_all
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.pacing import SlotTimer
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -163,7 +165,7 @@ class Entrant:
         if obstacle := self._find_obstacle(entries):
             if is_stuck or not may_wait:
                 raise obstacle
-            self._notify(build_warning(str(obstacle)))
+            self._notify(build_warning(f"{capitalize(obstacle.explain())}."))
         elif position.stage.is_final:
             if self._is_reported is not False or entries.competition.phase.is_over:
                 for ticket in self._paths if entries.has_joined else entries.registered_at:
@@ -407,10 +409,11 @@ class Entrant:
             and reader.network.relayers
             and get_ruleset(entries.competition).allows_relayers
             and not entries.claimed
+            and not await fetch_objection_of_all(reader, self._project_id)
         ):
             funds += " `submission resume --free` asks a relayer to lend you the bond."
         warnings = [funds, await fetch_registration_warning(reader, self._folder, account, entries)]
         if entries.competition.phase in BEFORE_CLAIMS_CLOSE - {Phase.CLAIMS}:  # later, it is an error
             missing = [one for one in entries.unclaimed if not self._models.has_model(one)]
-            warnings += [str(build_missing_model_error(one)) for one in missing]
+            warnings += [f"{capitalize(build_missing_model_error(one).explain())}." for one in missing]
         return [text for text in warnings if text]

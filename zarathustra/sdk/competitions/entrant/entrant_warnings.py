@@ -120,8 +120,9 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
         unclaimed -= {one.commitment for view in views for one in view.status.entries if one.is_dropped}
     if not (missing := len(unclaimed)):
         return ""
+    noun = "registration" if missing == 1 else "registrations"
     return (
-        f"Project {project_id} has {missing} registration{'s' * (missing > 1)} of this account with no ticket in "
+        f"Project {project_id} has {missing} {noun} of this account with no ticket in "
         f"{folder.path}. This machine cannot claim with such an entry. {_RESTORE} If you did not register it, "
         "ignore this."
     )

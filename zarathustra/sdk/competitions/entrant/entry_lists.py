@@ -2,13 +2,14 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
@@ -19,6 +20,7 @@ from zarathustra.relaying.responses import Baseline, EntryState, History, Histor
 from zarathustra.sdk.competitions.entrant.relayer_views import HELD
 from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
 from zarathustra.sdk.competitions.score_values import to_value
+from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.scoring import fetch_measure
@@ -40,6 +42,8 @@ class EntryList:
         baseline: The baseline's `score` on the leaderboard's rows, if the host has sent it.
         warnings: Why entries, notes or scores may be missing.
         is_over: Whether the competition has ended.
+        prize: The formatted amount that the account has won, if it has.
+        is_for_python: Whether the printed advice names Python calls instead of commands.
     """
 
     project_id: ProjectId
@@ -48,6 +52,8 @@ class EntryList:
     baseline: Baseline | None = None
     warnings: tuple[str, ...] = ()
     is_over: bool = False
+    prize: str = ""
+    is_for_python: bool = field(default=False, compare=False)
 
     def __iter__(self) -> Iterator[ListedEntry]:
         return iter(self.entries)
@@ -66,17 +72,26 @@ class EntryList:
         names = "#", "submitted (UTC)", f"public {name}", "test set", "status", "note"
         table = format_table(names, [*map(self._describe, self.entries)], total=len(self.entries))
         legend = [NOT_STORED] if any(map(self._needs_author, self.entries)) else []
+        if self.is_for_python:
+            legend = [to_python(text, in_competition=True) for text in legend]
+        if self.prize:
+            legend.append(f"This account won the prize of {self.prize}.")
         return "\n".join([title, table, *legend, *(f"warning: {text}" for text in self.warnings)])
 
     def _describe(self, entry: ListedEntry) -> tuple[str, ...]:
         public = format_public_score(self.measure, entry.public_score, self.baseline)
         final = NO_VALUE if entry.test_score is None else format_number(self.measure.to_value(entry.test_score))
+        status = [str(entry.status)]
+        if self._needs_author(entry):
+            status.append("not stored")
+        if entry.is_picked:
+            status.append("picked")
         return (
             str(entry.number),
             f"{entry.time:%Y-%m-%d %H:%M}",
             public,
             final,
-            entry.status + ", not stored" * self._needs_author(entry) + ", picked" * entry.is_picked,
+            ", ".join(status),
             entry.note,
         )
 
@@ -130,7 +145,9 @@ async def fetch_entry_list(
         replace(one, public_value=to_value(measure, one.public_score), test_value=to_value(measure, one.test_score))
         for one in merge_entries(rows, chain)
     )
-    return EntryList(project_id, entries, measure, baseline, tuple(warnings), competition.phase.is_over)
+    winner = await find_winner(reader, project_id, competition) if chain.won else None
+    prize = winner.amount if winner else ""
+    return EntryList(project_id, entries, measure, baseline, tuple(warnings), competition.phase.is_over, prize)
 
 
 async def _fetch_history(project_id: ProjectId, account: Address, relayer: RelayerClient) -> History:

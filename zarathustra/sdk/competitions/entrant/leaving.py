@@ -102,6 +102,8 @@ class Leaver:
 
     async def put_unencrypted(self, view: RelayerView, ticket: Ticket, min_gain: Micro) -> None:
         """Send a model with its salt, and with permission to claim any gain of at least `min_gain`."""
+        if view.format_objection:  # its own refusal would blame the evaluator, which it cannot read
+            raise view.build_refusal(view.format_objection)
         is_private = self.preferences.is_private(ticket)
         if is_private and not view.release.hides_private_scores:
             self.notify(build_warning(f"The relayer {view.url} runs 0.4.0, and shows even private scores."))

@@ -102,7 +102,7 @@ class PrizeWallet:
             why = f"your entry stands, but its prize may not go to {format_address(payee.address)}: {error.message}"
             failure = kind(error.reason, why, **error.details)
             alternative = f" With a little ETH for gas at {format_address(self.client.address)}, it needs no relayer."
-            failure.add_note("Repeat this command until it succeeds." + alternative * self._has_payees)
+            failure.add_note("Repeat this command until it succeeds." + (alternative if self._has_payees else ""))
             raise failure from error
         self.file.modify(lambda saved: replace(saved, is_changing_payee=False) if saved.payee == payee else saved)
 
@@ -180,7 +180,7 @@ class PrizeWallet:
         if self._has_payees and may_pay and not await needs_relayer(client):
             await self._send_from_account(payee)
         elif has_claim and takes_payee:
-            await self._wait_for_chain(payee, CONFIRMATION_SECONDS * should_wait)
+            await self._wait_for_chain(payee, CONFIRMATION_SECONDS if should_wait else 0)
         else:
             raise choose_error(errors or [Invalid(Reason.RELAYER_DECLINED, "no relayer can set the wallet for you")])
 
@@ -237,7 +237,7 @@ async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: No
     asks_code = not client.reader.deployment.get_release(view.project_id).tries_ecdsa_first
     if needs_withdrawal(client, view):
         await authorize_withdrawal(client, view.client, view.project_id, payee.address)
-        notify(build_warning(KEY_WARNING + f" {UPGRADE_WARNING}" * asks_code))
+        notify(build_warning(f"{KEY_WARNING} {UPGRADE_WARNING}" if asks_code else KEY_WARNING))
         return
     if asks_code:
         notify(build_warning(UPGRADE_WARNING))

@@ -16,11 +16,13 @@ from zarathustra.core.competition.entrant import (
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.formatting.competitions import (
+    explain_collected_prize,
     explain_graded_entry,
     explain_private_entry,
     explain_provisional_entry,
     explain_stage,
 )
+from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Code
 from zarathustra.core.project import SubmissionStatus
@@ -30,8 +32,10 @@ from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.accounts.amounts import name_token
+from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.leaderboards import describe_placement
+from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
@@ -48,7 +52,7 @@ class Position:
         scores: That model's scores on the test set, if this call computed them.
         claim: Your claim on the prize, once you have made one.
         number: The number of that claim.
-        reward: What that model's gain earns if it wins, once the gain is known.
+        reward: What that model's gain earns if it wins, once the gain is known. After a win, what it has earned.
         is_free: Whether a relayer pays your gas and your bond.
         is_held: Whether a relayer has just confirmed that it has your model.
         token: The symbol or address of the prize's token, once you have claimed. It is empty for ETH.
@@ -63,6 +67,8 @@ class Position:
         counts: False if this call submitted a model that does not count. `stage` is then that of your other entries.
         host_grades: Whether this is a class whose host can read and grade your entry after the deadline.
         is_private: Whether this is a class in which all your entries that count are private, and so get no grade.
+        is_collected: Whether you have won, and the prize has been withdrawn already.
+        is_for_python: Whether `status` names Python calls instead of commands.
     """
 
     project_id: ProjectId
@@ -86,6 +92,8 @@ class Position:
     counts: bool = True
     host_grades: bool = False
     is_private: bool = False
+    is_collected: bool = False
+    is_for_python: bool = field(default=False, compare=False)
 
     def __repr__(self) -> str:
         rows, show = {"project": str(self.project_id)}, self.measure.format_score
@@ -97,8 +105,10 @@ class Position:
             rows["test set"] = (
                 f"{show(self.scores.challenger_score)}; the baseline has {show(self.scores.champion_score)}"
             )
-        if self.reward and self.currency and (self.stage is Stage.WON or not self.stage.is_final):
-            rows["prize"] = self.currency.format(self.reward) + " if it wins" * (self.stage is not Stage.WON)
+        can_win = not (self.stage.is_final or self.competition.phase.is_over)
+        if self.reward and self.currency and (self.stage is Stage.WON or can_win):
+            prize = self.currency.format(self.reward)
+            rows["prize"] = prize if self.stage is Stage.WON else f"{prize} if it wins"
         return format_rows({**rows, self.stage.value.replace("_", " "): self.status})
 
     @property
@@ -109,6 +119,12 @@ class Position:
     @property
     def status(self) -> str:
         """Your stage in words, with what you have to do next and by when."""
+        return to_python(self._explain(), in_competition=True) if self.is_for_python else self._explain()
+
+    def _explain(self) -> str:
+        amount = self.currency.format(self.reward) if self.reward and self.currency else ""
+        if self.is_collected:
+            return explain_collected_prize(self.project_id, amount, self.payee)
         if self.is_private and self.stage in (Stage.REGISTERED, Stage.ENDED):
             return explain_private_entry(self.project_id, self.competition)
         if self.is_provisional:
@@ -116,7 +132,9 @@ class Position:
         if self.host_grades and self.stage is Stage.REGISTERED:
             return explain_graded_entry(self.project_id, is_held=self.is_held)
         flags = {"is_free": self.is_free, "is_held": self.is_held, "has_prize": self.has_prize}
-        return explain_stage(self.stage, self.competition, self.project_id, token=self.token, payee=self.payee, **flags)
+        return explain_stage(
+            self.stage, self.competition, self.project_id, token=self.token, payee=self.payee, amount=amount, **flags
+        )
 
     @property
     def is_bond_at_risk(self) -> bool:
@@ -125,7 +143,8 @@ class Position:
 
 
 async def add_units(reader: Reader, position: Position) -> Position:
-    """Return a position with the metric and the token that it prints in. An outage must not hide the position."""
+    """Return a position for a Python caller, with its metric and token. An outage must not hide the position."""
+    position = replace(position, is_for_python=True)
     with suppress(Retry):
         position = replace(position, measure=await fetch_measure(reader, position.project_id))
         project = await reader.market.fetch_stored_project(position.project_id)
@@ -264,8 +283,18 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
         for number, claim in enumerate(claims, start=1)
         if claim.author == author
     ]
+    claimed = [await _add_prize(reader, one, payee) if one.stage is Stage.WON else one for one in claimed]
     chosen = (await reader.holdout.fetch_choice(project_id, author)).commitments if competition.is_by_invitation else ()
     return Entries(project_id, project, competition, registered_at, claims, claimed, bool(chosen), chosen=chosen)
+
+
+async def _add_prize(reader: Reader, position: Position, payee: Address) -> Position:
+    """Return a winner's position with the amount that it was paid, and whether the contract still holds that."""
+    winner = await find_winner(reader, position.project_id, position.competition)
+    if winner is None:
+        return position
+    owed = [await fetch_credit(reader, account, winner.token.address) for account in {winner.author, payee}]
+    return replace(position, reward=winner.reward, currency=winner.token, is_collected=not any(owed))
 
 
 async def fetch_registration(reader: Reader, ticket: Ticket) -> Registration:

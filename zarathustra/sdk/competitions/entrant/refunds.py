@@ -20,7 +20,8 @@ async def refund_bonds(client: Client, project_id: ProjectId, to: Address | None
     duties = list_duties(CompetitionState(competition, claims), Role.ENTRANT, client.address)
     numbers = [duty.number for duty in duties if duty.step is Step.REFUND]
     if not numbers:
-        raise Invalid(Reason.NOT_FOUND, f"this account has no bond in project {project_id} that can be refunded now")
+        why = f"this account has no bond in project {project_id} that can be refunded now"
+        raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()
     for number in numbers:
         await client.holdout.refund(project_id, number, to=to)
     return Wei(sum(claims[number].bond for number in numbers))

@@ -317,7 +317,8 @@ class Registrar:
                 views, _errors = await self._refresh(views)
             if set(wanted := self.select((*queued, *before, *latest), views, slots)) == set(current):
                 return current
-        raise Retry(Reason.UNAVAILABLE, "another machine keeps changing this account's entries: submit again")
+        why = "another machine keeps changing this account's entries: submit again"
+        raise Retry(Reason.UNAVAILABLE, why).with_own_remedy()
 
     async def _find_registrations(self, after: BlockNumber) -> list[bytes]:
         with suppress(Retry):  # some nodes serve no logs

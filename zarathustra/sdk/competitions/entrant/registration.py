@@ -137,7 +137,7 @@ async def describe_entry_cost(reader: Reader, project_id: ProjectId) -> str:
     offer = max((view.offer for view in views), key=lambda one: (one.registers, one.lends), default=None)
     if offer is None or not offer.registers:
         return f"gas only, because {offer.detail if offer else errors[0].message}"
-    return "free through a relayer" + ("" if offer.lends else f", but {offer.detail}")
+    return "free through a relayer" + ("" if offer.lends else f", but it lends no bond, because {offer.detail}")
 
 
 async def enter_competition(

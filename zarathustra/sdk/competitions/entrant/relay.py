@@ -123,7 +123,7 @@ class Relay:
             self._notify(build_warning(f"No relayer has taken your entry. {await self._explain_paying(entries)}"))
             raise self._problem.with_traceback(None)
         if self._problem is not None:
-            self._notify(build_warning(f"No relayer confirms that it has your entry: {self._problem}"))
+            self._notify(build_warning(f"No relayer confirms that it has your entry: {self._problem.explain()}."))
         if position.stage is Stage.RELAYED and not self.expects_claim(position) and await self._is_overdue(entries):
             what = "claimed for you" if entries.has_prize else "scored your entry"
             raise Retry(Reason.RELAYER_FAILED, f"the relayer has not {what} yet. {await self._explain_paying(entries)}")
@@ -248,7 +248,8 @@ class Relay:
             rows = ranking.rows if ranking else ()
             for row in rows:
                 if row.account == self._client.address:
-                    text = f"place {row.place} of {len(rows)} on the test set so far"
+                    so_far = "" if ranking and ranking.is_over else " so far"
+                    text = f"place {row.place} of {len(rows)} on the test set{so_far}"
                     self._notify(Notice("ranking", text, {"place": row.place, "entrants": len(rows)}))
 
     async def _fetch_time(self) -> int:

@@ -41,6 +41,7 @@ class RelayerView:
     offer: Offer
     status: AccountStatus
     is_owner: bool
+    format_objection: str = ""  # why its release cannot score this competition
 
     @property
     def url(self) -> str:
@@ -119,7 +120,16 @@ async def fetch_views(
         if objection := await fetch_format_objection(reader, project_id, info):
             offer = replace(offer, lends=False, detail=objection)
         status = await relayer.fetch_status(project_id, account)
-        return RelayerView(relayer, project_id, account, info, offer, status, is_owner=info.address == owner)
+        return RelayerView(
+            relayer,
+            project_id,
+            account,
+            info,
+            offer,
+            status,
+            is_owner=info.address == owner,
+            format_objection=objection,
+        )
 
     views, errors = await ask_relayers(list_relayers(reader.network), fetch_view)
     return sorted(views, key=_rank), list(errors.values())

@@ -19,7 +19,7 @@ from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.store.endpoints import Endpoint, list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.unixfs import compute_cid
-from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.user_warnings import warn_user
 
 
 class Release:
@@ -126,7 +126,7 @@ class Release:
         try:
             await self._client.writer.add(self._test_set)
         except Retry as error:
-            get_logger(component="release").warning("Your IPFS node did not store the test set", error=str(error))
+            warn_user(f"Your IPFS node did not store the test set: {error.explain()}.")
             return False
         return True
 

@@ -57,7 +57,9 @@ From values to workloads:
       {{- range list $builtIn $root.Values.settings $spec.settings ($keys.settings | default dict) -}}
         {{- range $setting, $value := . -}}
           {{- if hasKey (index $known $service | default dict) $setting -}}
-            {{- $_ := set $settings $setting $value -}}
+            {{- /* A number or a switch becomes text. `toString` would write 34359738368 as 3.4359738368e+10. */ -}}
+            {{- $isText := or (kindIs "string" $value) (kindIs "map" $value) (kindIs "invalid" $value) -}}
+            {{- $_ := set $settings $setting (ternary $value (toJson $value) $isText) -}}
           {{- end -}}
         {{- end -}}
       {{- end -}}

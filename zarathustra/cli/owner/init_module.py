@@ -80,7 +80,8 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             type=click.IntRange(1),
             metavar="COUNT",
             help="With --module and --tokenizer: the longest completion of a language model, which is then scored on "
-            "the answers that it writes. --evaluator defines tasks(rng, n).",
+            "the answers that it writes. --evaluator defines tasks(rng, n), and --module may name a function that "
+            "returns the model.",
         ),
         click.option(
             "--weights",

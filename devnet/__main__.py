@@ -21,6 +21,7 @@ from devnet.chaos.run import Load, print_report, run_chaos
 from devnet.competition import choose_period, prepare
 from devnet.demo import MISBEHAVIOUR, run_demo
 from devnet.faucet import fund
+from devnet.manual import building_manual
 from devnet.monitoring import PROGRAM, start_prometheus
 from devnet.network import build_specs, run_devnet, start_services
 from devnet.new_market import add_market
@@ -155,7 +156,10 @@ async def up(
     specs = partial(build_specs, collect_blocks=JOINING_BLOCKS)
     if is_separate:
         specs = partial(separate_evaluators, specs)
-    async with keep_devnet(directory, progress, chain_name=chain_name, site_count=site_count) as devnet:
+    async with (
+        building_manual(directory / "manual.log", progress.say),
+        keep_devnet(directory, progress, chain_name=chain_name, site_count=site_count) as devnet,
+    ):
         if adds_market:
             with progress.step(f"A market with contracts {NEWEST.name}"):
                 await add_market(directory, devnet.chain.url)

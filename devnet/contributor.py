@@ -42,6 +42,7 @@ from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.templates.folders import create_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+from zarathustra.system.manual import link_pages
 from zarathustra.telemetry.log import configure_logging
 
 PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
@@ -88,7 +89,7 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
     async with open_account(network, "contributor") as contributor:
         await win_first_reward(contributor, project_id)
     if release is None:
-        print(COMPOSE_STEPS.format(portal=PORTAL_URL, project=project_id, guest=guest))
+        print(link_pages(COMPOSE_STEPS, website=PORTAL_URL).format(portal=PORTAL_URL, project=project_id, guest=guest))
 
 
 def through_store(file: NetworkFile) -> Network:

@@ -48,6 +48,7 @@ from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.new_market import has_market_since
 from zarathustra.sdk.administration.private_network import PRESET
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
+from zarathustra.system.manual import link_pages
 from zarathustra.telemetry.log import configure_logging, get_logger
 
 START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start, including image pulls
@@ -60,7 +61,7 @@ ENGINES: Final = (FLOAT32, EXACT)  # the default image has no torch, which the e
 LASTING_PERIODS: Final = {
     name: PRESET.get(name, getattr(DeploymentParameters, name)) for name in (*HOLDOUT_FIELDS, *GUARANTEE_FIELDS)
 }
-START_OVER: Final = "see 'Start over' in docs/guides/test-networks.md"
+START_OVER: Final = link_pages("see docs/guides/test-networks.md#start-over")
 LOST_CHAIN: Final = f"the chain no longer has this network's contracts: {START_OVER}"
 NO_GATEWAYS: Final = f"an earlier release founded this network, and its sites cannot find each other: {START_OVER}"
 

@@ -26,6 +26,7 @@ from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+from zarathustra.system.manual import link_pages
 
 PASSWORD: Final = "development"  # noqa: S105  its keys protect nothing
 FINISH_SECONDS: Final = 30
@@ -81,7 +82,7 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
         project_id = await find_project(owner) or await publish_project(owner, load_artefacts(), TERMS)
         await wait_for_project_open(owner.reader, project_id)
     console.print(
-        HINTS.format(
+        link_pages(HINTS, website=devnet.portal_url).format(
             project=project_id,
             portal=f"{devnet.portal_url}/projects/{project_id}",
             network=devnet.network_file,

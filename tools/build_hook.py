@@ -12,6 +12,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 # Other platforms cannot load the libraries, so they skip the compiler and the engine falls back to NumPy.
 HAS_KERNELS = sys.platform == "linux" and platform.machine() in ("x86_64", "aarch64")
+MANUAL = "services/portal/manual.zip"  # from `make docs`, which `make build` runs first
 
 
 class BuildHook(BuildHookInterface):  # type: ignore[type-arg]
@@ -29,6 +30,8 @@ class BuildHook(BuildHookInterface):  # type: ignore[type-arg]
         if version == "editable":
             return
         names = Path(self.root, "tools/packaged_files.txt").read_text(encoding="utf-8").splitlines()
+        if Path(self.root, MANUAL).exists():
+            names.append(MANUAL)
         build_data["force_include"] |= {name: name for name in names}
         if is_wheel:
             self._add_built_files(build_data["force_include"])

@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 from typing import Final
 
+from tools.manual.pages import collect_pages
 from tools.paths import ROOT
 
 PACKAGE_FILE: Final = "tools/packaged_files.txt"  # read by `build_hook.py` and the portal's `client_wheel.py`
@@ -20,6 +21,7 @@ IN_PACKAGES: Final = (
     *("deploy/k8s/charts", "deploy/compose", ":!deploy/compose/.env.example", "contracts/deployments/example.toml"),
 )
 IN_IMAGES: Final = (*CODE, "LICENSE", "pyproject.toml", "tools/kernels.py")
+MANUAL_BUILDER: Final = ("tools/__init__.py", "tools/paths.py", "tools/manual")
 
 DOCKER_HEADER: Final = """\
 # Written by `make generate`: see `tools/packaged_files.py`.
@@ -39,9 +41,11 @@ def main() -> None:
 
 def build_lists() -> dict[str, str]:
     """Return the up-to-date text of each file that has a list."""
+    manual_sources = [source for source in collect_pages(ROOT) if (ROOT / source).is_file()]
+    in_context = _list_tracked(*IN_IMAGES, *MANUAL_BUILDER, *manual_sources)
     return {
         PACKAGE_FILE: "".join(f"{name}\n" for name in _list_tracked(*IN_PACKAGES)),
-        DOCKER_FILE: DOCKER_HEADER + "".join(f"!{name}\n" for name in _list_tracked(*IN_IMAGES)),
+        DOCKER_FILE: DOCKER_HEADER + "".join(f"!{name}\n" for name in in_context),
     }
 
 

@@ -18,6 +18,8 @@ For a fixed data set with a hidden test set, use `create_module_competition`, or
 
 The names in `__all__` are the public API; `docs/reference/api.md` describes them. Everything else is internal. Each
 name is imported when it is first used, because services and commands import this package too and need none of them.
+
+Your network's website has both pages: add their paths to its address.
 """
 
 from functools import partial

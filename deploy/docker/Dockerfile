@@ -33,6 +33,16 @@ COPY zarathustra/scoring/float32/kernels /source/zarathustra/scoring/float32/ker
 COPY tools/kernels.py /source/tools/
 RUN python3 /source/tools/kernels.py
 
+# The manual that the portal serves. Its generator stays in this stage, which needs PyPI and npm's registry.
+FROM ${BASE} AS manual
+WORKDIR /source
+COPY locks/manual.txt locks/
+COPY tools tools
+RUN python3 -m tools.manual --install
+# The manual links to files all over the repository. The context has only those that Dockerfile.dockerignore lists.
+COPY . .
+RUN python3 -m tools.manual
+
 # Our packages are installed, not on a path: the environment of the sandboxed worker is empty.
 FROM ${BASE} AS own
 COPY zarathustra /own/zarathustra
@@ -71,4 +81,5 @@ FROM common AS runtime
 COPY --from=geth /usr/local/bin/geth /usr/local/bin/geth
 COPY --from=packages /opt/venv /opt/venv
 COPY --from=own /own /opt/venv/lib/python3.11/site-packages
+COPY --from=manual /source/services/portal/manual.zip /opt/venv/lib/python3.11/site-packages/services/portal/
 CMD ["zarathustra.cli", "--help"]

@@ -29,6 +29,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.runtime.settings import Secret
+from zarathustra.system.manual import link_pages
 
 T = TypeVar("T")
 
@@ -139,7 +140,7 @@ def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) ->
         if rule.channel not in channels:
             raise _bad_setting_error(f"rules.{rule.name}.channel", "the name of a channel")
         if unknown := sorted(rule.facts - known):
-            wanted = f"names of reminders or names from `docs/reference/topics.md`, not {unknown[0][:40]!r}"
+            wanted = link_pages(f"names of reminders or names from docs/reference/topics.md, not {unknown[0][:40]!r}")
             raise _bad_setting_error(f"rules.{rule.name}.facts", wanted)
     return Rules(channels, rules)
 

@@ -10,7 +10,6 @@ import re
 import tomllib
 from base64 import urlsafe_b64encode
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final
@@ -19,10 +18,10 @@ from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 from aiohttp import web
 
 from services.portal.api.cache import SingleFlightCache
-from services.portal.api.responses import BINARY, HEADERS, build_cache_headers, is_known
+from services.portal.api.responses import BINARY, build_cache_headers, is_known, stream
 from zarathustra.runtime import version
 from zarathustra.runtime.version import VERSION
-from zarathustra.starter_kit.install_source import CLIENT_WHEEL_PATH
+from zarathustra.system.installation import CLIENT_WHEEL_PATH
 
 WHEEL_PATH: Final = CLIENT_WHEEL_PATH.format(version=VERSION)
 DIST_INFO: Final = f"zarathustra_avs-{VERSION}.dist-info"
@@ -34,7 +33,6 @@ ROOT: Final = PORTAL if (PORTAL / "pyproject.toml").is_file() else PACKAGE.paren
 SERVER_FOLDER: Final = "zarathustra/network/"
 KERNELS: Final = "zarathustra/scoring/float32/lib/kernels-*.so"
 SUFFIXES: Final = frozenset({".json", ".md", ".py", ".pyi", ".safetensors", ".so", ".toml", ".typed"})
-CHUNK_BYTES: Final = 1 << 16
 
 
 class ClientWheel:
@@ -51,14 +49,7 @@ class ClientWheel:
         tag = sha256(wheel).hexdigest()[:32]
         if is_known(request, tag):
             return web.Response(status=304, headers=build_cache_headers(tag))
-        response = web.StreamResponse(headers={**HEADERS, **build_cache_headers(tag), "Content-Type": BINARY})
-        response.content_length = len(wheel)
-        with suppress(ConnectionError):
-            await response.prepare(request)
-            # In chunks, or each slow client would hold a whole copy in its socket's buffer.
-            for start in () if request.method == "HEAD" else range(0, len(wheel), CHUNK_BYTES):
-                await response.write(wheel[start : start + CHUNK_BYTES])
-        return response
+        return await stream(request, wheel, {**build_cache_headers(tag), "Content-Type": BINARY})
 
 
 def build_wheel(root: Path = ROOT) -> bytes:

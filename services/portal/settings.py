@@ -57,7 +57,7 @@ class Settings(InternalGatewaySettings, DenylistSettings, BusSettings):
         "block explorer that pages link to, such as `https://sepolia.etherscan.io`", default=None
     )
     public_software_url: str | None = setting(
-        "web address of the Git repository with the software and its documentation, which pages link to", default=None
+        "web address of the Git repository with the software, which pages link to", default=None
     )
     private_network: bool = setting(
         "tell visitors that this network is private and has play money; `NETWORK_FILE` replaces it", default=False

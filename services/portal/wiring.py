@@ -24,6 +24,7 @@ from services.portal.downloads import Downloads
 from services.portal.entry_template import EntryTemplates
 from services.portal.gateways import GatewayList
 from services.portal.handlers import Pages
+from services.portal.manual import Manual
 from services.portal.model_usage import fetch_usage
 from services.portal.network_file import apply_network_file
 from services.portal.pages.data import DataPages
@@ -160,7 +161,7 @@ def build_portal(
     endpoints += build_update_endpoints(denylist)
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes(denylist)]
     data_pages = DataPages(database, pages.renderer, runner, name_reader, downloads.on_file)
-    files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways]
+    files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways, *Manual().build_routes()]
     files.append(EntryTemplates(database, artefacts).build_route())
     return Portal(
         jobs={

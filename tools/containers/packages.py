@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from tools.manual.programs import fill_npm_cache
 from tools.paths import ROOT
 
 WORK: Final = Path(os.environ.get("CONTAINERS_DIR") or ROOT / ".cache" / "containers").resolve()
@@ -24,7 +25,7 @@ NODE_PACKAGES: Final = (
 
 
 def fetch_packages() -> None:
-    """Install the node's system, the base of the images, the programs, and the wheels that the Dockerfile asks for."""
+    """Install the node's system, the base of the images, the programs, and the packages that the Dockerfile needs."""
     (WORK / "debs").mkdir(parents=True, exist_ok=True)
     _bootstrap_debian("trixie", NODE_PACKAGES, NODE_ROOT)
     _bootstrap_debian("bookworm", "python3-venv,netbase", BASE_ROOT)
@@ -35,6 +36,8 @@ def fetch_packages() -> None:
     download = (Path(sys.base_prefix, "bin", "python3"), "-m", "pip", "download", "--quiet", f"--dest={WHEELS}")
     locks = [f"--requirement={ROOT}/locks/{name}.txt" for name in ("runtime", "compiler")]
     run(*download, "--require-hashes", "--no-deps", *locks)
+    run(*download, "--require-hashes", "--no-deps", f"--requirement={ROOT}/locks/manual.txt")
+    fill_npm_cache(BASE_ROOT / "root")
     run(*download, "setuptools", "wheel")  # two locked packages are built from source
 
 

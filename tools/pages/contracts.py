@@ -54,7 +54,8 @@ def _describe_parameter(parameter: Mapping[str, Any]) -> str:
     # Reduce `struct ProjectParams`, `enum IModel.Kind` or `contract IAdministration` to the bare type name.
     written = parameter["internalType"].rpartition(" ")[2].rpartition(".")[2]
     is_contract = parameter["internalType"].startswith("contract ")
-    words = ("address" if is_contract else written, "indexed" * parameter.get("indexed", False), parameter["name"])
+    indexed = "indexed" if parameter.get("indexed") else ""
+    words = ("address" if is_contract else written, indexed, parameter["name"])
     return NO_BREAK.join(filter(None, words))
 
 

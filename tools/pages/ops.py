@@ -187,7 +187,10 @@ def _quote_formula(rule: str) -> str:
         return rule
     depth = 0
     for end, letter in enumerate(rule, start=1):
-        depth += (letter == "(") - (letter == ")")
+        if letter == "(":
+            depth += 1
+        elif letter == ")":
+            depth -= 1
         if depth == 0:
             return _quote_code(rule[:end]) + rule[end:]
     raise ValueError(f"a bracket is open in {rule}")

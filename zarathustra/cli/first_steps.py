@@ -70,6 +70,9 @@ class FirstStepsGroup(SectionedGroup):
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.format_commands(ctx, formatter)
         self._format_first_steps(ctx, formatter)
+        if ctx.parent is None:
+            with formatter.section("The manual"):
+                formatter.write_text("docs/README.md")
         click.Command.format_options(self, ctx, formatter)  # a group's own method would list the commands again
 
     def _format_first_steps(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

@@ -9,11 +9,19 @@ from collections.abc import Mapping
 import click
 
 from zarathustra.cli.help_sections import COMMANDS, OPTIONS, Sections
+from zarathustra.system.manual import link_pages
 
 Row = tuple[str, str]  # a term and its description
 
 
-class SectionedCommand(click.Command):
+class CitingCommand(click.Command):
+    """A command whose --help gives the addresses of the manual's pages that it cites."""
+
+    def get_help(self, ctx: click.Context) -> str:
+        return link_pages(super().get_help(ctx))
+
+
+class SectionedCommand(CitingCommand):
     """A command whose --help groups its options by task."""
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -21,7 +29,7 @@ class SectionedCommand(click.Command):
         _write_sections(formatter, rows, OPTIONS.get(_get_path(ctx), {}), "options")
 
 
-class SectionedGroup(click.Group):
+class SectionedGroup(CitingCommand, click.Group):
     """A group whose --help groups its commands by task, and wraps their summaries instead of truncating them."""
 
     def list_summaries(self) -> Mapping[str, str]:

@@ -7,6 +7,8 @@ from typing import Final
 
 import click
 
+from zarathustra.system.manual import link_pages
+
 PAGES: Final = Path(__file__).with_suffix(".json")  # written by `make generate`
 WIDTH: Final = 78  # click's, in any terminal of 80 columns or more
 
@@ -16,13 +18,18 @@ def find_page(arguments: Sequence[str]) -> str | None:
     if list(arguments[-1:]) != ["--help"]:
         return None
     lines = json.loads(PAGES.read_bytes()).get(" ".join(["zarathustra", *arguments[:-1]]))
-    return None if lines is None else "\n".join(lines)
+    return None if lines is None else link_pages("\n".join(lines))
 
 
 def render_pages(root: click.Group) -> str:
     """Return the content of PAGES. This imports all commands."""
     contexts = walk_commands(click.Context(root, info_name="zarathustra", terminal_width=WIDTH))
-    pages = {one.command_path: one.get_help().split("\n") for one in contexts if one.command.add_help_option}
+    pages = {
+        # Click's own method leaves citations of the manual as they are. Their addresses differ between users.
+        context.command_path: click.Command.get_help(context.command, context).split("\n")
+        for context in contexts
+        if context.command.add_help_option
+    }
     return json.dumps(pages, indent=1, sort_keys=True) + "\n"
 
 

@@ -4,17 +4,14 @@ import json
 import os
 import re
 import shlex
-from functools import cache
-from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from typing import Final
 from urllib.parse import unquote, urlsplit
 
-DISTRIBUTION: Final = "zarathustra-avs"
+from zarathustra.system.installation import CLIENT_WHEEL_URL, DISTRIBUTION, read_direct_url
+
 # A portal shows the result to everyone, so it must have no credentials, local path or internal host name.
 PUBLIC_SOURCE: Final = re.compile(r"git\+https://(github\.com|gitlab\.com|codeberg\.org)(/[\w.-]+)+@[0-9a-f]{40}")
-CLIENT_WHEEL_PATH: Final = "/client/zarathustra_avs-{version}-py3-none-any.whl"  # on a portal
-_CLIENT_WHEEL_URL: Final = re.compile(r"https?://[\w.:/-]+" + CLIENT_WHEEL_PATH.format(version=r"[\w.]+"))
 
 
 def build_requirement(source: str, extra: str = "") -> str:
@@ -23,7 +20,7 @@ def build_requirement(source: str, extra: str = "") -> str:
 
 
 def is_client_wheel(url: str) -> bool:
-    return _CLIENT_WHEEL_URL.fullmatch(url) is not None
+    return CLIENT_WHEEL_URL.fullmatch(url) is not None
 
 
 def build_install_hint(extra: str, *, is_public: bool = False) -> str:
@@ -34,7 +31,7 @@ def build_install_hint(extra: str, *, is_public: bool = False) -> str:
     """
     if source := find_install_source():
         return f"pip install {build_requirement(source, extra)}"
-    origin = json.loads(_read_direct_url())
+    origin = json.loads(read_direct_url())
     url = urlsplit(origin.get("url", ""))
     path = Path(unquote(url.path), origin.get("subdirectory", ""))
     if is_public or url.scheme != "file" or not os.path.exists(path):  # unlike Path.exists, it never raises
@@ -45,16 +42,7 @@ def build_install_hint(extra: str, *, is_public: bool = False) -> str:
 
 def find_install_source() -> str | None:
     """Return the pip URL of this installation, or None unless it came from a portal or a well-known Git host."""
-    return parse_install_source(_read_direct_url())
-
-
-@cache
-def _read_direct_url() -> str:
-    """Return the installer's record of where this package came from (PEP 610), as JSON."""
-    try:
-        return distribution(DISTRIBUTION).read_text("direct_url.json") or "{}"
-    except PackageNotFoundError:
-        return "{}"
+    return parse_install_source(read_direct_url())
 
 
 def parse_install_source(direct_url: str) -> str | None:

@@ -1,7 +1,8 @@
 """HTTP behaviour shared by all routes: security and caching headers, rate limits, and error responses."""
 
 import hashlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -25,6 +26,7 @@ API: Final = "/v1/"
 JSON: Final = "application/json"
 BINARY: Final = "application/octet-stream"
 PACKET_BYTES: Final = 1_400  # a smaller response fits in one packet, so compression gains nothing
+CHUNK_BYTES: Final = 1 << 16
 RETRY_AFTER: Final = {429: "60", 503: "5"}  # seconds, by status
 MAX_ANSWERED: Final = 5  # concurrent requests: half of the database's read connections
 # Health probes and metrics are exempt from the rate limit.
@@ -67,6 +69,17 @@ def respond(request: web.Request, body: bytes, content_type: str) -> web.Respons
         response.enable_compression()  # safe from length attacks, because all content is public
         response.headers["Vary"] = "Accept-Encoding"
         response.force_close()  # aiohttp keeps an idle connection's last response in memory for up to an hour
+    return response
+
+
+async def stream(request: web.Request, body: bytes, headers: Mapping[str, str]) -> web.StreamResponse:
+    """Send a large body in chunks, or each slow client would hold a whole copy in its socket's buffer."""
+    response = web.StreamResponse(headers={**HEADERS, **headers})
+    response.content_length = len(body)
+    with suppress(ConnectionError):
+        await response.prepare(request)
+        for start in () if request.method == "HEAD" else range(0, len(body), CHUNK_BYTES):
+            await response.write(body[start : start + CHUNK_BYTES])
     return response
 
 

@@ -122,9 +122,12 @@ class Renderer:
 
     def render(self, template: str, **values: Any) -> bytes:
         """Render a template to UTF-8 bytes. A page about a `project` prefers the template in its contest's folder."""
+        folders = []
         if project := values.get("project"):
             values["project"] = self._adjust(project)
-        folders = ["class"] * project.is_class + [get_contest_folder(project)] if project else []
+            if project.is_class:
+                folders.append("class")
+            folders.append(get_contest_folder(project))
         own = [f"{folder}/{template}" for folder in folders]
         return self._templates.select_template([*own, template]).render(values).encode()
 

@@ -1,4 +1,4 @@
-"""Tests that Markdown links, and the pages that any tracked file names, lead to existing files and headings."""
+"""Tests that the pages and headings that any tracked file cites exist. The manual's build checks Markdown links."""
 
 import os
 import re
@@ -12,6 +12,7 @@ from urllib.parse import unquote
 import pytest
 from pathspec import GitIgnoreSpec
 
+from tools.manual.pages import collect_pages
 from tools.paths import ROOT
 
 FOLDERS = (
@@ -29,7 +30,6 @@ FOLDERS = (
 FENCED = re.compile(r"^ *(`{3,}).*?^ *\1$", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`]*`")
 HEADING = re.compile(r"^#{1,6} +(.+?) *$", re.MULTILINE)
-TARGET = re.compile(r"""(?:\]\(|^\[[^\]\n]+\]: +|\b(?:href|src)=")([^\s)"]+)""", re.MULTILINE)
 EXPLICIT_ANCHOR = re.compile(r'<a id="([\w-]+)">')
 PAGE = re.compile(r"(?<![\w-])docs/[\w/.-]+\.md\b(?:#[\w-]+)?")
 # The pages outside `docs`, such as SECURITY.md and the services' READMEs.
@@ -72,11 +72,6 @@ def list_anchors(text: str) -> set[str]:
     return slugs | set(EXPLICIT_ANCHOR.findall(CODE.sub("", prose)))
 
 
-def list_links(text: str) -> list[str]:
-    """Return the targets of a Markdown text's links and images, without URLs."""
-    return [target for target in TARGET.findall(CODE.sub("", FENCED.sub("", text))) if ":" not in target]
-
-
 def resolves(target: str, document: Path) -> bool:
     """Return whether a link in `document` leads to a file, and to a heading if it names one of a Markdown file."""
     name, _, anchor = unquote(target).partition("#")
@@ -86,10 +81,18 @@ def resolves(target: str, document: Path) -> bool:
     return not anchor or path.suffix != ".md" or anchor in list_anchors(path.read_text(encoding="utf-8"))
 
 
-def test_markdown_links_lead_to_existing_files_and_headings() -> None:
-    links = {(name, target) for name, text in read_tracked("*.md") for target in list_links(text)}
-    broken = {f"{name}: {target}" for name, target in links if not resolves(target, ROOT / name)}
-    assert not broken, "\n".join(sorted(broken))
+def test_every_markdown_file_is_in_the_manual() -> None:
+    """Only the manual's build checks links, and it finds its pages by following them from the table of contents."""
+    pages = collect_pages(ROOT)
+    assert [name for name, _ in read_tracked("*.md") if name not in pages and not name.startswith(".github/")] == []
+
+
+def test_pages_that_the_website_links_to_exist_with_their_headings() -> None:
+    texts = (text for _, text in read_tracked("services/portal/pages/templates/*"))
+    links = {link for text in texts for link in re.findall(r'"/(docs/[^"]+)"', text)}
+    assert "docs/index.html" in links
+    pages = (link.replace("index.html", "README.md").replace(".html", ".md") for link in links)
+    assert [page for page in pages if not resolves(page, ROOT / "README.md")] == []
 
 
 def test_pages_named_in_any_file_exist_with_their_headings() -> None:
@@ -116,12 +119,6 @@ def test_pages_that_the_product_names_are_listed_for_later_releases() -> None:
 def test_anchors_drop_punctuation_and_number_repeated_headings() -> None:
     text = "# The `max_work` (EIP-712)\n## Limits\n```sh\n# comment\n```\n### Limits\n## A [host's](a.md) 0.2.0\n"
     assert list_anchors(text) == {"the-max_work-eip-712", "limits", "limits-1", "a-hosts-020"}
-
-
-def test_links_are_found_in_every_form_but_not_in_code() -> None:
-    links = '[two\nlines](a.md#b) [`code`](#c) ![](d.png "title") <img src="e.png">\n[label]: f.md\n'
-    others = "[web](https://example.org) `layers[0](x)`\n```py\nlayers[1](x)\n```\n"
-    assert list_links(others + links) == ["a.md#b", "#c", "d.png", "e.png", "f.md"]
 
 
 def test_named_pages_include_their_anchor_but_no_placeholder() -> None:

@@ -44,7 +44,7 @@ IN_A_CLONE = """pip install ".[data]" (in a clone of Zarathustra's repository)""
 
 
 def pretend_installed_from(monkeypatch: pytest.MonkeyPatch, direct_url: str) -> None:
-    monkeypatch.setattr(install_source, "_read_direct_url", lambda: direct_url)
+    monkeypatch.setattr(install_source, "read_direct_url", lambda: direct_url)
 
 
 @pytest.mark.parametrize(("is_editable", "options"), [(False, []), (True, ["-e"])])

@@ -87,5 +87,5 @@ def test_docker_context_admits_single_files_that_cover_every_copy_instruction():
     assert [line for line in others if not (ROOT / line[1:]).is_file()] == []
     lines = (ROOT / "deploy/docker/Dockerfile").read_text().splitlines()
     copies = [line.split()[1:-1] for line in lines if line.startswith("COPY") and line[5] not in "-$"]
-    for source in (f"!{source}" for sources in copies for source in sources):
+    for source in (f"!{source}" for sources in copies for source in sources if source != "."):
         assert fnmatch(source, locks) or any(line.startswith(source) for line in others)

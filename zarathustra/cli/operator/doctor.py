@@ -9,6 +9,7 @@ import click
 
 from zarathustra.cli.context import FOLDER, echo_json, json_option, services_network_option, wrap
 from zarathustra.cli.errors import find_status
+from zarathustra.cli.help_layout import CitingCommand
 from zarathustra.cli.operator.checks import CHECKS, Check, Setup
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.runtime.bus_settings import BusSettings
@@ -16,6 +17,7 @@ from zarathustra.runtime.settings import load_settings, setting
 from zarathustra.sdk.network.client import open_reader
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.key_folder import KeyFolder
+from zarathustra.system.manual import link_pages
 from zarathustra.system.private_authority import share_authority_with_requests
 
 
@@ -44,7 +46,7 @@ class Finding:
         return find_status(self.error) if self.error else 0
 
 
-@click.command()
+@click.command(cls=CitingCommand)
 @click.argument("folder", type=FOLDER)
 @click.option(
     "--evaluator",
@@ -103,11 +105,12 @@ async def _run_check(check: Check, setup: Setup) -> Finding:
 def _format_finding(finding: Finding) -> str:
     if finding.error is None:
         return f"{finding.check.name:<14}ok  {finding.text}"
-    return f"{finding.check.name:<14}{wrap(f'{finding.text}. {finding.check.cure}', indent=14)}"
+    problem = wrap(f"{finding.text}. {finding.check.advise(finding.error)}", indent=14)
+    return f"{finding.check.name:<14}{link_pages(problem)}"  # after wrapping, which would break a long address
 
 
 def _to_document(finding: Finding) -> dict[str, object]:
     document = {"check": finding.check.name, "ok": finding.error is None, "message": finding.text}
     if finding.error is None:
         return document
-    return {**document, "reason": finding.error.reason.code, "cure": finding.check.cure}
+    return {**document, "reason": finding.error.reason.code, "cure": link_pages(finding.check.advise(finding.error))}

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
+from yarl import URL
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.cli.context import (
@@ -42,9 +43,10 @@ from zarathustra.sdk.accounts.profiles import (
 )
 from zarathustra.sdk.accounts.system_keyring import save_password
 from zarathustra.sdk.network.config import NetworkFile, load_network_file
-from zarathustra.sdk.network.published import fetch_network_file, validate_privacy
+from zarathustra.sdk.network.published import fetch_network_file, find_website, validate_privacy
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore, read_address, save_ecdsa_keystore
+from zarathustra.system.manual import remember_website
 
 IS_PRIVATE: Final = "zarathustra.is_private"
 
@@ -55,13 +57,18 @@ class NetworkSourceType(PlainFileType):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         is_private, is_completing = bool(ctx and ctx.meta.get(IS_PRIVATE)), bool(ctx and ctx.resilient_parsing)
         if isinstance(value, str) and "://" in value and not is_completing:
-            return asyncio.run(fetch_network_file(value, is_private=is_private))
+            file = asyncio.run(fetch_network_file(value, is_private=is_private))
+            remember_website(str(URL(value).origin()))
+            return file
         try:
             path = super().convert(value, param, ctx)
         except click.BadParameter as error:
             self.fail(f"{error.message.rstrip('.')}. A website's URL starts with https://", param, ctx)
         if not is_completing:
-            validate_privacy(load_network_file(path), is_private=is_private)
+            file = load_network_file(path)
+            validate_privacy(file, is_private=is_private)
+            if website := find_website(file.network):
+                remember_website(website)
         return path
 
 

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.system.manual import link_pages
 
 LIBRARIES: Final = sys.stdlib_module_names | {
     "dateutil",
@@ -59,7 +60,7 @@ _REFUSALS: Final[ContextVar[list[Invalid]]] = ContextVar("refusals")
 
 
 def refuse(problem: str, advice: str = SUPPORTED) -> Invalid:
-    return Invalid(Reason.UNKNOWN_OP, f"{problem}. {advice}")
+    return Invalid(Reason.UNKNOWN_OP, f"{problem}. {link_pages(advice)}")
 
 
 class ReadsOtherRows(Invalid):

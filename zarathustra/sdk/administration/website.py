@@ -18,11 +18,13 @@ from zarathustra.sdk.operators.compose import DENYLIST, find_uid, format_variabl
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
 from zarathustra.system.atomic_files import PRIVATE, SHARED, replace_file
+from zarathustra.system.manual import link_pages
 
 TEMPLATES: Final = {
     "compose.yaml": "compose.website.yaml",
     "Caddyfile": "Caddyfile",
     "prometheus.yaml": "prometheus.yaml",
+    "alertmanager.sh": "alertmanager.sh",
     "alerts.yaml": "../k8s/charts/zarathustra/monitoring/alerts.yaml",
 }
 MOUNTED: Final = ("relayer", "public", "private")  # the first to be created marks the folder as ours
@@ -73,7 +75,7 @@ class WebsiteFolder:
         replace_file(self.deployment_file, dump_record(record).encode(), mode=SHARED)
         project = f"zarathustra-{record.deployment.attestation_center.hex()[:8]}"  # a new network needs new volumes
         compose = {"COMPOSE_PROJECT_NAME": project, "DOMAIN": founding.domain, "RUNTIME_IMAGE": image}
-        self._write(".env", format_variables({**compose, "KEYS_UID": str(find_uid())}))
+        self._write(".env", format_variables({**compose, "KEYS_UID": str(find_uid())}), mode=PRIVATE)
         self._write_settings(
             portal={"PUBLIC_EXPLORER_URL": founding.chain.explorer_url},
             relayer=founding.build_relayer_settings(record.parameters),
@@ -89,7 +91,8 @@ class WebsiteFolder:
 
     def _write_settings(self, **settings: Mapping[str, str]) -> None:
         for service, variables in settings.items():
-            self._write(f"{service}.env", SETTINGS_HEADER.format(service) + format_variables(variables), mode=PRIVATE)
+            header = link_pages(SETTINGS_HEADER.format(service))
+            self._write(f"{service}.env", header + format_variables(variables), mode=PRIVATE)
 
     def _write(self, name: str, text: str, *, mode: int = SHARED) -> None:
         replace_file(self.path / name, text.encode(), mode=mode)

@@ -11,6 +11,7 @@ from typing import ClassVar, Final
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.service_settings import ServiceSettings
 from zarathustra.system.atomic_files import PRIVATE, replace_file
+from zarathustra.system.manual import link_pages
 
 ENV_FILE: Final = "compose.env"
 PROJECT_FILE: Final = "compose-project"  # outlives the env file, which users delete to apply other options
@@ -24,6 +25,8 @@ SITE_ADDRESSES: Final = {
     "IPFS_API_URL": "http://store:9100",
     "GATEWAY_URL": "http://gateway:9100",
 }
+WEBHOOK: Final = "ALERT_WEBHOOK_URL"
+RUNBOOKS: Final = "docs/guides/runbooks.md"
 HEADER: Final = "# Written by `zarathustra operator init`. Add any setting of docs/reference/settings.md.\n"
 
 
@@ -37,6 +40,7 @@ class Compose:
     repository: str
     tag: str
     domain: str | None = None  # of the gateway, if Compose also runs its TLS proxy
+    website: str = ""  # of the network, whose manual the alerts link to
 
     @property
     def file(self) -> Path:
@@ -87,7 +91,7 @@ class Compose:
         return bool(outdated)
 
     def format_file(self, settings: ServiceSettings) -> str:
-        """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
+        """Return the content of the Compose env file. Except for the alerts' webhook, secrets are in other files."""
         variables = {
             "COMPOSE_PROFILES": "operator,site" if settings.has_site else "operator",
             **(_list_project_variables(self.project) if self.project else {}),
@@ -97,6 +101,7 @@ class Compose:
             "RUNTIME_IMAGE": f"{self.repository}:{self.tag}",
             "EVALUATOR_IMAGE": f"{settings.get_evaluator_repository(self.repository)}:{self.tag}",
             "NETWORK_ENGINES": ",".join(settings.engines),
+            **({"RUNBOOKS_URL": link_pages(RUNBOOKS, website=self.website)} if self.website else {}),
             **settings.plain,
             **{
                 f"{name.removesuffix('_FILE')}_FILE": f"{MOUNT}/{_get_secret_file_name(name)}"
@@ -107,10 +112,12 @@ class Compose:
             variables.setdefault("DENYLIST_FILE", f"{MOUNT}/{DENYLIST}")
         if self.domain:
             variables |= {"COMPOSE_PROFILES": "operator,site,tls", "GATEWAY_DOMAIN": self.domain}
+        if WEBHOOK in settings.plain and "monitoring" not in variables["COMPOSE_PROFILES"]:
+            variables["COMPOSE_PROFILES"] += ",monitoring"
         if self.keys.keeper_file.exists():
             variables["KEEPER_KEY_FILE"] = f"{MOUNT}/{self.keys.keeper_file.name}"
             variables["KEEPER_KEY_PASSWORD_FILE"] = f"{MOUNT}/{self.keys.password_file.name}"
-        return HEADER + format_variables(variables)
+        return link_pages(HEADER) + format_variables(variables)
 
     def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
         """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""

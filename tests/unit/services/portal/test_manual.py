@@ -1,0 +1,65 @@
+"""Tests of the routes that serve the manual."""
+
+from base64 import b64encode
+from collections.abc import AsyncIterator
+from hashlib import sha256
+from pathlib import Path
+from zipfile import ZipFile
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestClient, TestServer
+from yarl import URL
+
+from services.portal.api.responses import build_middlewares
+from services.portal.manual import HIDDEN_WEBSITE_LINK, Manual
+from tools.paths import ROOT
+
+HEADER = (ROOT / "tools/manual/theme/partials/header.html").read_text()
+FILES = {"index.html": f"<script>start()</script>{HEADER}", "guides/host.html": "Host", "assets/search.js": "search()"}
+
+
+@pytest.fixture
+async def client(tmp_path: Path) -> AsyncIterator[TestClient]:
+    with ZipFile(tmp_path / "manual.zip", "w") as archive:
+        for name, text in FILES.items():
+            archive.writestr(name, text)
+    (tmp_path / "secret.txt").write_text("secret")
+    app = web.Application(middlewares=build_middlewares(lambda _: None, lambda problem: problem.detail.encode()))
+    app.add_routes(Manual(tmp_path / "manual.zip").build_routes())
+    async with TestClient(TestServer(app)) as client:
+        yield client
+
+
+@pytest.mark.parametrize("path", ["/docs", "/docs/", "/docs/README.md", "/docs/index.html"])
+async def test_home_page_links_back_to_the_website(client: TestClient, path: str) -> None:
+    assert HIDDEN_WEBSITE_LINK.decode() in HEADER
+    assert '<a class="manual-website" href="/">' in await (await client.get(path)).text()
+
+
+@pytest.mark.parametrize("encoding", ["gzip", "identity"])
+async def test_cited_path_leads_to_its_page(client: TestClient, encoding: str) -> None:
+    response = await client.get("/docs/guides/host.md", headers={"Accept-Encoding": encoding})
+    assert (response.url.path, await response.text()) == ("/docs/guides/host.html", "Host")
+    assert response.headers.get("Content-Encoding", "identity") == encoding
+    assert (await client.get(response.url.path, headers={"If-None-Match": response.headers["ETag"]})).status == 304
+
+
+async def test_policy_allows_only_the_pages_own_inline_scripts(client: TestClient) -> None:
+    policy = (await client.get("/docs/")).headers["Content-Security-Policy"]
+    digest = b64encode(sha256(b"start()").digest()).decode()
+    assert policy.startswith(f"default-src 'none'; script-src 'self' 'sha256-{digest}';")
+
+
+@pytest.mark.parametrize("name", ["no.html", "no.md", "../secret.txt", "%2e%2e%2fsecret.txt", "/index.html", "a%00.js"])
+async def test_name_outside_the_archive_is_not_found(client: TestClient, name: str) -> None:
+    response = await client.session.get(URL(f"{client.make_url('/docs/')}{name}", encoded=True))
+    assert (response.status, "no such page" in await response.text()) == (404, True)
+
+
+async def test_manual_can_be_built_while_the_portal_runs(client: TestClient, tmp_path: Path) -> None:
+    (tmp_path / "manual.zip").rename(tmp_path / "later.zip")
+    response = await client.get("/docs/")
+    assert (response.status, "make docs" in await response.text()) == (404, True)
+    (tmp_path / "later.zip").rename(tmp_path / "manual.zip")
+    assert (await client.get("/docs/")).status == 200

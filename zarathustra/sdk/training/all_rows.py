@@ -108,15 +108,20 @@ def _require_disk_space(target: Path, index: Index) -> None:
 class DownloadedRows:
     """The published rows, followed by those of the downloaded files.
 
-    A file is mapped only while rows are copied from it, so neither memory nor open files grow with the data.
+    Only the file that was read last stays mapped, so neither memory nor open files grow with the data.
     """
 
     def __init__(self, published: Mapping[str, Array], folder: Path, files: Sequence[HostedFile] = ()) -> None:
         self._published = dict(published)
         self._paths = [folder / file.name for file in files]
+        self._last_mapped: tuple[int, Arrays] | None = None
         self._starts = np.cumsum([0, len(next(iter(published.values()))), *(file.rows for file in files)])
         for path, file in zip(self._paths, files, strict=True):
             _require_layout(path, file.rows, published)
+
+    def __getstate__(self) -> dict[str, object]:
+        """Omit the mapped file, which pickle would copy to each worker of a DataLoader."""
+        return vars(self) | {"_last_mapped": None}
 
     def __len__(self) -> int:
         return int(self._starts[-1])
@@ -149,8 +154,15 @@ class DownloadedRows:
         return rows.astype(np.int64) % count
 
     def _read(self, part: int, numbers: Array) -> Arrays:
-        columns = map_array_file(self._paths[part - 1]) if part else self._published
+        columns = self._map_file(part) if part else self._published
         return {name: values[numbers - self._starts[part]] for name, values in columns.items()}
+
+    def _map_file(self, part: int) -> Arrays:
+        """Return a file's columns. Mapping costs ten times as much as copying a batch, so consecutive ones share it."""
+        mapped = self._last_mapped  # another thread may replace it
+        if mapped is None or mapped[0] != part:
+            mapped = self._last_mapped = part, map_array_file(self._paths[part - 1])
+        return mapped[1]
 
 
 def open_downloaded_rows(folder: Path, published: Mapping[str, Array], hosted: HostedRows | None) -> DownloadedRows:

@@ -1,5 +1,6 @@
 """Reading rows across the downloaded files."""
 
+import pickle
 from random import Random
 
 import numpy as np
@@ -23,6 +24,8 @@ def test_rows_are_selected_as_in_one_array(tmp_path):
             selected = rows.select(selection)["x"]
             assert np.array_equal(selected, values[selection])
             assert selected.flags.writeable
+    rows.select(slice(30, 40))
+    assert values[30:].tobytes() not in pickle.dumps(rows)
 
 
 def test_slice_costs_nothing_for_the_other_rows(tmp_path, monkeypatch):

@@ -23,13 +23,7 @@ from zarathustra.core.types import Address
 MONTH_BLOCKS: Final = 30 * 86_400 // Settings.block_seconds
 STAGES: Final = 4
 MIB: Final = 1 << 20
-
-
-class PruningAnvil(Anvil):
-    """anvil as the test networks run it, without the states of old blocks."""
-
-    def _build_command(self, binary: Path) -> list[str]:
-        return [*super()._build_command(binary), "--prune-history=256"]
+KEPT_STATES: Final = 256  # as the test networks run anvil
 
 
 class Row(NamedTuple):
@@ -78,7 +72,7 @@ async def main(blocks: int) -> None:
     with TemporaryDirectory() as folder:
         funded = (Address(b"\1" * 20),)
         settings = Settings(data_dir=Path(folder, "data"), chain_id=7, funded_accounts=funded, geth=str(find_geth()))
-        async with PruningAnvil(log_file=Path(folder, "anvil.log")) as anvil:
+        async with Anvil(kept_states=KEPT_STATES, log_file=Path(folder, "anvil.log")) as anvil:
             for stage in range(1, STAGES + 1):
                 rows.append(await measure_stage(settings, anvil, step, stage * step))
                 print("".join(f"{value:>15,.1f}" for value in rows[-1]), flush=True)

@@ -33,6 +33,9 @@ class Anvil(DevelopmentChain):
     head, so a deeper `anvil_reorg` reverts finalized blocks. With a fixed `genesis_time_s`, and timestamps and base
     fees set for each block, equal transactions give equal hashes. On Linux, the process dies with the thread that
     started it, so a killed test run leaves no process behind.
+
+    Set `kept_states` for a chain that may be reorganized. anvil then keeps that many blocks' states in memory and drops
+    older ones. Otherwise it moves them to disk, and an `anvil_reorg` to such a block erases the code of all contracts.
     """
 
     def __init__(
@@ -44,11 +47,13 @@ class Anvil(DevelopmentChain):
         slots_in_an_epoch: int = 1,
         genesis_time_s: int | None = None,
         log_file: Path | None = None,
+        kept_states: int | None = None,
     ) -> None:
         super().__init__("anvil", chain_id=chain_id, port=port, log_file=log_file)
         self._block_time_s = block_time_s
         self._slots_in_an_epoch = slots_in_an_epoch
         self._genesis_time_s = genesis_time_s
+        self._kept_states = kept_states
         self._mined_s = 1  # seconds between the timestamps of blocks that are mined on demand
         # anvil writes the states of old blocks to disk, up to gigabytes, and does not delete them when it exits.
         self._states = self.log_file.with_suffix(".states")
@@ -100,6 +105,8 @@ class Anvil(DevelopmentChain):
         command = [str(binary), "--host", HOST, "--port", str(self.port), "--hardfork", "prague"]
         command += ["--chain-id", str(self.chain_id), "--mnemonic", DEV_MNEMONIC]
         command += ["--slots-in-an-epoch", str(self._slots_in_an_epoch), "--cache-path", str(self._states)]
+        if self._kept_states is not None:
+            command += ["--prune-history", str(self._kept_states)]
         if self.kept_in is not None:
             command += ["--state", str(self.kept_in / "state.json"), "--state-interval", str(SAVE_EVERY_S)]
         if self.is_saved:

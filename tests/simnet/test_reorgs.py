@@ -8,7 +8,7 @@ from tests.kit.chain.anvil import reorganise
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BETTER_PARAMETERS, FIRST, TERMS, PublishedProject, open_project
-from tests.kit.simnet.stage import STAKE, Operator, Stage
+from tests.kit.simnet.stage import STAKE, Operator
 from zarathustra.chain.contracts import SignedVote
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.digests import evaluation_hash, input_hash
@@ -32,12 +32,6 @@ BLOCKS_AWAY = 2
 # This reorg depth covers the seed block, its child and its parent. Anvil derives PREVRANDAO from the parent block, so
 # the oldest replaced block keeps its value and must not be the seed block.
 SEED_BLOCK_WITH_ITS_PARENT = 3
-
-
-@pytest.fixture
-def stage(own_stage: Stage) -> Stage:
-    """A new chain. After 500 blocks, anvil moves states to disk, and `anvil_reorg` may then restore an empty one."""
-    return own_stage
 
 
 async def open_submission(net: Simnet, *, attempt_blocks: int = TERMS.attempt_blocks) -> tuple[PublishedProject, Task]:

@@ -4,14 +4,17 @@ import asyncio
 import gzip
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 
+from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.runtime.stopping import pause
 
 POLL_S = 0.01
 MINED_AT_ONCE = 1_000
+KEPT_STATES = 500  # for every anvil that is reorganized; as many as it has in memory by default
+ROLLED_BACK_AT_ONCE = 10
 REORGANISABLE_BLOCKS = 8  # on the fixture's chain; twice its slots per epoch
 
 
@@ -56,5 +59,20 @@ async def jump_to_block(rpc: Rpc, number: int) -> None:
 
 
 async def reorganise(rpc: Rpc, depth: int, transactions: list[Any] | None = None) -> None:
-    """Replace the newest `depth` blocks. `transactions` pairs each transaction with the new block that includes it."""
+    """Replace the newest `depth` blocks. `transactions` pairs each transaction with the new block that includes it.
+
+    The chain needs `Anvil(kept_states=…)`, or it may lose its contracts.
+    """
     await rpc.call("anvil_reorg", depth, transactions or [])
+
+
+async def forget_states(rpc: Rpc, *, after: int) -> None:
+    """Remove the blocks after a given one, together with their states, which an `evm_revert` alone would keep.
+
+    anvil evicts states by block hash, oldest first. If a reverted block is mined again, the eviction of its first state
+    therefore removes the new one, and a reorg to that block fails.
+    """
+    head = int(await rpc.call("eth_blockNumber"), 16)
+    with suppress(Refused):  # the remaining states are evicted already
+        for number in range(head, after, -ROLLED_BACK_AT_ONCE):
+            await rpc.call("anvil_rollback", min(ROLLED_BACK_AT_ONCE, number - after))

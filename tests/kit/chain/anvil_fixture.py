@@ -16,14 +16,13 @@ import pytest
 import pytest_asyncio
 
 from devnet.parts.anvil import Anvil
-from tests.kit.chain.anvil import REORGANISABLE_BLOCKS
+from tests.kit.chain.anvil import KEPT_STATES, REORGANISABLE_BLOCKS
 from tests.kit.chain.market import TestMarket, deploy_record, deploy_release, open_market
 from zarathustra.chain.contract_releases import NEWEST, Release
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.nodes.rpc import HttpRpc
 
-# anvil keeps the states of the last 500 blocks that it mined in memory, even if they were reverted. Beyond that, it
-# writes each state to disk, which is slow, so a chain is replaced well before.
+# Reverted blocks count towards KEPT_STATES too, so a chain is replaced before a test can lose a state that it needs.
 MAX_MINED_BLOCKS = 300
 
 
@@ -84,7 +83,7 @@ class SharedChains:
 
 
 def build_anvil(folder: Path) -> Anvil:
-    return Anvil(slots_in_an_epoch=REORGANISABLE_BLOCKS // 2, log_file=folder / "anvil.log")
+    return Anvil(slots_in_an_epoch=REORGANISABLE_BLOCKS // 2, kept_states=KEPT_STATES, log_file=folder / "anvil.log")
 
 
 @pytest.fixture(scope="session")

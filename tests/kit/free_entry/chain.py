@@ -35,16 +35,18 @@ class Network:
     usdc: Contract
 
 
-class _PruningAnvil(Anvil):
-    """Drops old states, which anvil would otherwise write to disk even after they are reverted."""
+class _ImpersonatingAnvil(Anvil):
+    """Accepts unsigned transactions from any account."""
 
     def _build_command(self, binary: Path) -> list[str]:
-        return [*super()._build_command(binary), "--prune-history", "128", "--auto-impersonate"]
+        return [*super()._build_command(binary), "--auto-impersonate"]
 
 
 @contextmanager
 def open_network(folder: Path) -> Iterator[Network]:
-    anvil = _PruningAnvil(slots_in_an_epoch=32, genesis_time_s=GENESIS_S, log_file=folder / "anvil.log")
+    anvil = _ImpersonatingAnvil(
+        slots_in_an_epoch=32, kept_states=128, genesis_time_s=GENESIS_S, log_file=folder / "anvil.log"
+    )
     with asyncio.Runner() as runner:
         runner.run(anvil.start())
         try:

@@ -13,7 +13,7 @@ from typing import Final
 import pytest
 
 from devnet.parts.anvil import Anvil
-from tests.kit.chain.anvil import mine_pending
+from tests.kit.chain.anvil import KEPT_STATES, forget_states, mine_pending
 from tests.kit.signing.operators import OperatorKeys, make_keys
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, OWNER_KEY, TREASURY, build_client, build_sender
 from tests.kit.simnet.connections import OperatorStore
@@ -87,15 +87,18 @@ class Stage:
     anvil: Anvil
     deployment: Deployment
     operators: tuple[Operator, ...]
-    snapshot: str
+    snapshot: str = ""
+    snapshot_block: int = 0
 
     async def keep(self, rpc: Rpc) -> None:
         """Snapshot the chain, so that later runs start from its current state."""
         self.snapshot = await rpc.call("evm_snapshot")
+        self.snapshot_block = int(await rpc.call("eth_blockNumber"), 16)
 
     async def reset(self, rpc: Rpc) -> None:
         """Revert the chain to the snapshot."""
-        await rpc.call("evm_revert", self.snapshot)
+        await forget_states(rpc, after=self.snapshot_block)
+        assert await rpc.call("evm_revert", self.snapshot)
         await rpc.call("anvil_dropAllTransactions")
         await self.keep(rpc)  # a snapshot can only be reverted to once
 
@@ -122,13 +125,18 @@ async def open_stage(directory: Path, *, operator_count: int = 3) -> AsyncIterat
     for operator in operators:
         operator.save()
     anvil = Anvil(
-        slots_in_an_epoch=SLOTS_IN_AN_EPOCH, genesis_time_s=GENESIS_S, log_file=directory / "anvil" / "anvil.log"
+        slots_in_an_epoch=SLOTS_IN_AN_EPOCH,
+        genesis_time_s=GENESIS_S,
+        kept_states=KEPT_STATES,
+        log_file=directory / "anvil" / "anvil.log",
     )
     async with anvil, HttpRpc([anvil.url]) as rpc:
         async with mine_pending(rpc, mine_block):  # so that the block count does not depend on the machine's speed
             deployment = await _deploy(rpc, anvil.chain_id, operator_count)
             await _register(rpc, deployment, operators)
-        yield Stage(anvil, deployment, operators, await rpc.call("evm_snapshot"))
+        stage = Stage(anvil, deployment, operators)
+        await stage.keep(rpc)
+        yield stage
 
 
 async def mine_block(rpc: Rpc) -> None:

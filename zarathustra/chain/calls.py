@@ -71,16 +71,16 @@ async def fetch_view(rpc: Rpc, view: ViewCall) -> Any:
         return format_data(await rpc.w3.eth.call(view.to_transaction(), LATEST))
 
 
-async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall], *, must_decode: bool = True) -> list[Any]:
+async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall]) -> list[Any]:
     """Call view functions at one block, in one round trip; return their results in order, for `ViewCall.parse`.
 
-    With `must_decode`, the next node is tried if a result does not match the function's outputs. Raises
-    Invalid(REVERTED) if a call reverts; its detail `error` is the name of the contract's error.
+    The next node is tried if a result does not match the function's outputs. Raises Invalid(REVERTED) if a call
+    reverts; its detail `error` is the name of the contract's error.
     """
     if not views:
         return []
     transactions = [view.to_transaction() for view in views]
-    validators = [view.check if must_decode else parse_data for view in views]
+    validators = [view.check for view in views]
     with explain_reverts("the contract call reverted"), validate_results(*validators):
         async with rpc.w3.batch_requests() as batch:
             for transaction in transactions:

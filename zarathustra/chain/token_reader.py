@@ -11,6 +11,9 @@ from typing import Any, Final
 from zarathustra.chain.abi import Abi, Contract, decode_result, parse_abi
 from zarathustra.chain.calls import ViewCall, fetch_head
 from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.chain.nodes.answers import Refused, validate_results
+from zarathustra.chain.nodes.endpoints import NO_RESPONSE
+from zarathustra.chain.nodes.quantities import parse_data
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
@@ -65,7 +68,9 @@ class TokenReader:
             return token
         try:
             token = await self._read(address)
-        except Retry:
+        except Retry as error:
+            if error.reason in NO_RESPONSE:
+                raise
             await fetch_head(self._rpc)  # if the node responds, the token may be at fault, as by using up all gas
             return Token(address)
         self._cache[address] = token
@@ -86,9 +91,10 @@ class TokenReader:
         return symbol if is_token_symbol(symbol) and self._find_known(symbol) is None else ""
 
     async def _call_view(self, address: Address, function: str) -> Any:
-        """Return a view function's result, or None if the call reverts or its result is malformed."""
+        """Return a view function's result, or None if it reverts or is malformed. Raises Refused if it is empty."""
         try:
-            raw = bytes(await self._rpc.w3.eth.call(ViewCall(Contract(_ABI, address), function).to_transaction()))
+            with validate_results(_require_result):
+                raw = bytes(await self._rpc.w3.eth.call(ViewCall(Contract(_ABI, address), function).to_transaction()))
         except CallReverted:
             return None
         with suppress(Retry, ValueError):
@@ -97,3 +103,9 @@ class TokenReader:
 
     def _find_known(self, symbol: str) -> Address | None:
         return next((address for name, address in self._known.items() if name.upper() == symbol.upper()), None)
+
+
+def _require_result(answer: Any) -> None:
+    """Reject an empty result, which must not be cached: the node may be faulty, or not have the contract yet."""
+    if not parse_data(answer):
+        raise Refused("the token returned nothing")

@@ -65,6 +65,21 @@ async def test_failed_call_is_not_cached_and_raises_only_if_the_node_is_down() -
         await reader.fetch(ADDRESS)
 
 
+@pytest.mark.parametrize("faulty", [build_node(b"", b""), build_node(b"")], ids=["decimals", "symbol"])
+async def test_empty_result_is_not_cached(faulty: FakeRpc) -> None:
+    node = FakeRpc(faulty.answers)
+    reader = TokenReader(node)
+    assert await reader.fetch(ADDRESS) == Token(ADDRESS)
+    node.answers = build_node("USDC").answers
+    assert await reader.fetch(ADDRESS) == Token(ADDRESS, "USDC", 6)
+
+
+@pytest.mark.parametrize("reason", [Reason.RATE_LIMITED, Reason.RPC_TIMEOUT])
+async def test_short_outage_does_not_turn_a_token_into_one_without_decimals(reason: Reason) -> None:
+    with pytest.raises(Retry):
+        await TokenReader(build_node("USDC", Retry(reason, "no response"))).find("0x" + ADDRESS.hex())
+
+
 async def test_token_is_found_by_its_listed_symbol_or_its_address() -> None:
     reader = TokenReader(build_node("USD\u20ae0"), {"USDT": ADDRESS})
     assert await reader.find("usdt") == await reader.find("0x" + ADDRESS.hex()) == Token(ADDRESS, "USDT", 6)

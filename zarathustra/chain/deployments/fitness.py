@@ -12,7 +12,7 @@ from zarathustra.chain.calls import build_request, fetch_head, pin_block
 from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.headers import encode_header
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_field
-from zarathustra.chain.nodes.rpc import Call, Rpc
+from zarathustra.chain.nodes.rpc import Call, Rpc, fail_permanently_on
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
@@ -37,8 +37,7 @@ async def validate_chain(rpc: Rpc) -> int:
     head = await fetch_head(rpc)
     await _validate_evm(rpc, head)
     numbers = range(head.number, 0, -1)[:TESTED_BLOCKS]  # a genesis block has no randomness
-    calls = [Call("eth_getBlockByNumber", (format_quantity(number), False), _parse_block) for number in numbers]
-    blocks: list[_Block] = await rpc.call_many(calls)
+    blocks = await _fetch_blocks(rpc, numbers)
     if any(len(set(block.randomness)) < MIN_DISTINCT_BYTES for block in blocks):
         raise _unfit_chain_error(
             "the chain's blocks have no randomness (PREVRANDAO), so anybody can predict the test data"
@@ -55,22 +54,44 @@ async def validate_chain(rpc: Rpc) -> int:
     return len(numbers)
 
 
+async def _fetch_blocks(rpc: Rpc, numbers: range) -> list[_Block]:
+    """Fetch blocks, if possible from a node whose headers match their hashes. A faulty node may omit a field."""
+    calls = [Call("eth_getBlockByNumber", (format_quantity(number), False), _parse_block) for number in numbers]
+    try:
+        return await rpc.call_many([call._replace(parse=_parse_provable_block) for call in calls])
+    except Retry as error:
+        if error.reason is not Reason.UNFIT_CHAIN:
+            raise
+    return await rpc.call_many(calls)  # so that the error can name the chain's most basic problem
+
+
 async def _validate_evm(rpc: Rpc, head: Header) -> None:
     """Check that contracts see the same block number and block hash as the RPC node reports."""
     probe = build_request(None, bytes.fromhex(PROBE.format(n=max(0, head.number - 1))))
-    with validate_results(partial(parse_data, length=64)):
-        answer = bytes(await rpc.w3.eth.call(probe, pin_block(head.block_hash)))
-    number, parent_hash = int.from_bytes(answer[:32]), answer[32:]
+    with fail_permanently_on(Reason.UNFIT_CHAIN), validate_results(partial(_check_probe, head)):
+        await rpc.w3.eth.call(probe, pin_block(head.block_hash))
+
+
+def _check_probe(head: Header, answer: Any) -> None:
+    result = parse_data(answer, length=64)
+    number, parent_hash = int.from_bytes(result[:32]), result[32:]
     if number not in (head.number, head.number + 1):  # some nodes run a call in the next block
-        raise _unfit_chain_error(
+        raise Retry(
+            Reason.UNFIT_CHAIN,
             "block.number in contracts differs from the node's block number, as on Arbitrum, so no task could settle",
             in_contracts=number,
             at_node=head.number,
         )
     if head.number and parent_hash != head.parent_hash:
-        raise _unfit_chain_error(
-            "blockhash in contracts is not the block's hash, so no seed can be proven", block=head.number - 1
-        )
+        problem = "blockhash in contracts is not the block's hash, so no seed can be proven"
+        raise Retry(Reason.UNFIT_CHAIN, problem, block=head.number - 1)
+
+
+def _parse_provable_block(answer: Any) -> _Block:
+    block = _parse_block(answer)
+    if not block.is_provable:
+        raise Retry(Reason.UNFIT_CHAIN, "the header does not match its hash")
+    return block
 
 
 def _parse_block(answer: Any) -> _Block:
@@ -81,5 +102,5 @@ def _parse_block(answer: Any) -> _Block:
     return _Block(randomness, is_provable=bool(randomness) and keccak(encode_header(answer)) == block_hash)
 
 
-def _unfit_chain_error(message: str, **details: object) -> Invalid:
-    return Invalid(Reason.UNFIT_CHAIN, message, **details)
+def _unfit_chain_error(message: str) -> Invalid:
+    return Invalid(Reason.UNFIT_CHAIN, message)

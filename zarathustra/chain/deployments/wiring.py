@@ -4,23 +4,26 @@ A wrong address would send stakes, bonds and votes to somebody else's contracts,
 these checks first.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
+from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_views, parse_header
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
 from zarathustra.chain.deployments.deployment import DeployedContract, DeploymentRecord
 from zarathustra.chain.deployments.releases import DESKS, find_desk
 from zarathustra.chain.deployments.roles import fetch_role_holders
+from zarathustra.chain.nodes.answers import Parse
 from zarathustra.chain.nodes.quantities import format_data, parse_data
-from zarathustra.chain.nodes.rpc import Call, Rpc, validate_chain_id
+from zarathustra.chain.nodes.rpc import Call, Rpc, fail_permanently_on, validate_chain_id
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.project import FIRST_MARKET, PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash
 
 
@@ -96,16 +99,22 @@ async def validate_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
     """Verify that the contracts on chain have the code and fixed values that the deployment record describes.
 
     Raises Invalid(BAD_SETTING) if the node is on another chain, Invalid(WRONG_DEPLOYMENT) if code or a fixed value
-    differs, and Retry(RPC_ERROR) if the node has not yet synced to the deployment's block.
+    differs on every node, and Retry(RPC_ERROR) if no node has synced to the deployment's block yet.
     """
     await validate_chain_id(rpc, record.chain_id)
-    head = await fetch_head(rpc)
-    if head.number < record.deployed_at:
-        raise Retry(Reason.RPC_ERROR, "node is behind the deployment", head=head.number, deployed_at=record.deployed_at)
+    deployed_at = max([record.deployed_at, *(market.deployed_at for market in record.markets)])
+    head = await rpc.call("eth_getBlockByNumber", LATEST, False, parse=partial(_parse_synced_head, deployed_at))
     await _validate_code(rpc, head.block_hash, list_contracts(record))
     await _validate_code(rpc, head.block_hash, list_desks(record))
     await _validate_values(rpc, head.block_hash, record, list_fixed_values(record))
     await _validate_market_numbers(rpc, head.block_hash, record)
+
+
+def _parse_synced_head(deployed_at: int, answer: Any) -> Header:
+    head = parse_header(answer)
+    if head.number < deployed_at:
+        raise Retry(Reason.RPC_ERROR, "node is behind the deployment", head=head.number, deployed_at=deployed_at)
+    return head
 
 
 async def validate_new_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
@@ -138,9 +147,13 @@ async def fetch_contracts(rpc: Rpc, addresses: dict[str, Address]) -> dict[str, 
     Raises Retry(RPC_ERROR) if an address has no code yet, which means that the node lags behind the one that mined it.
     """
     head = await fetch_head(rpc)
-    codes = await fetch_codes(rpc, head.block_hash, list(addresses.values()))
-    if not all(codes):
-        raise Retry(Reason.RPC_ERROR, "node does not have all contracts yet", head=head.number)
+
+    def parse(answer: Any) -> bytes:
+        if not (code := parse_data(answer)):
+            raise Retry(Reason.RPC_ERROR, "node does not have all contracts yet", head=head.number)
+        return code
+
+    codes = await rpc.call_many([_build_code_call(head.block_hash, address, parse) for address in addresses.values()])
     return {
         name: DeployedContract(address, keccak(code))
         for (name, address), code in zip(addresses.items(), codes, strict=True)
@@ -173,13 +186,19 @@ def list_desks(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:
 
 
 async def _validate_code(rpc: Rpc, block: BlockHash, contracts: Sequence[tuple[str, DeployedContract]]) -> None:
-    codes = await fetch_codes(rpc, block, [contract.address for _name, contract in contracts])
-    for (name, contract), code in zip(contracts, codes, strict=True):
-        place = {"contract": name, "address": format_data(contract.address)}
-        if not code:
-            raise Invalid(Reason.WRONG_DEPLOYMENT, "address has no code", **place)
-        if keccak(code) != contract.code_hash:
-            raise Invalid(Reason.WRONG_DEPLOYMENT, "code differs", **place, found=format_data(keccak(code)))
+    calls = [
+        _build_code_call(block, contract.address, partial(_check_code, name, contract)) for name, contract in contracts
+    ]
+    with fail_permanently_on(Reason.WRONG_DEPLOYMENT):
+        await rpc.call_many(calls)
+
+
+def _check_code(name: str, contract: DeployedContract, answer: Any) -> None:
+    code, place = parse_data(answer), {"contract": name, "address": format_data(contract.address)}
+    if not code:
+        raise Retry(Reason.WRONG_DEPLOYMENT, "address has no code", **place)
+    if keccak(code) != contract.code_hash:
+        raise Retry(Reason.WRONG_DEPLOYMENT, "code differs", **place, found=format_data(keccak(code)))
 
 
 async def _validate_market_numbers(rpc: Rpc, block: BlockHash, record: DeploymentRecord) -> None:
@@ -198,47 +217,61 @@ async def _validate_market_numbers(rpc: Rpc, block: BlockHash, record: Deploymen
 
 async def fetch_codes(rpc: Rpc, block: BlockHash, addresses: Sequence[Address]) -> list[bytes]:
     """Return the code at each address, which is empty if there is no contract."""
-    at = {"blockHash": format_data(block)}
-    return await rpc.call_many([Call("eth_getCode", (format_data(address), at), parse_data) for address in addresses])
+    return await rpc.call_many([_build_code_call(block, address, parse_data) for address in addresses])
+
+
+def _build_code_call(block: BlockHash, address: Address, parse: Parse) -> Call:
+    return Call("eth_getCode", (format_data(address), {"blockHash": format_data(block)}), parse)
 
 
 async def _validate_values(
     rpc: Rpc, block: BlockHash, record: DeploymentRecord, expectations: Sequence[Expectation]
 ) -> None:
-    values = await _fetch_values(rpc, block, record, expectations)
-    for item, found in zip(expectations, values, strict=True):
-        if found != item.value:
-            raise Invalid(
-                Reason.WRONG_DEPLOYMENT,
-                "contract has another value",
-                contract=item.contract,
-                getter=item.getter,
-                found=format_value(found),
-                expected=format_value(item.value),
-            )
-
-
-async def _fetch_values(
-    rpc: Rpc, block: BlockHash, record: DeploymentRecord, expectations: Sequence[Expectation]
-) -> list[Any]:
-    """Call the getters and return their values. Raises Invalid(WRONG_DEPLOYMENT) if a contract lacks one."""
-    views = [ViewCall(record.get_contract(item.contract), item.getter, item.arguments) for item in expectations]
-    try:
-        answers = await fetch_views(rpc, block, views, must_decode=False)
-    except Invalid as error:
-        raise Invalid(Reason.WRONG_DEPLOYMENT, "a contract's getter reverts") from error
-    return [_parse_value(item, view, answer) for item, view, answer in zip(expectations, views, answers, strict=True)]
+    await _fetch_values(rpc, block, record, expectations, parse=_check_value)
 
 
 def _parse_value(item: Expectation, view: ViewCall, answer: Any) -> Any:
-    """Decode a getter's result. Undecodable bytes mean a wrong contract, not a faulty node."""
+    """Decode a getter's result. If no node returns bytes that decode, the contract is the wrong one."""
+    parse_data(answer)  # anything but bytes is the node's fault
     try:
         (found,) = view.parse(answer)
     except Retry as error:
-        raise Invalid(
+        raise Retry(
             Reason.WRONG_DEPLOYMENT, "contract lacks a value", contract=item.contract, getter=item.getter
         ) from error
     return found
+
+
+def _check_value(item: Expectation, view: ViewCall, answer: Any) -> None:
+    if (found := _parse_value(item, view, answer)) != item.value:
+        raise Retry(
+            Reason.WRONG_DEPLOYMENT,
+            "contract has another value",
+            contract=item.contract,
+            getter=item.getter,
+            found=format_value(found),
+            expected=format_value(item.value),
+        )
+
+
+async def _fetch_values(
+    rpc: Rpc,
+    block: BlockHash,
+    record: DeploymentRecord,
+    expectations: Sequence[Expectation],
+    *,
+    parse: Callable[[Expectation, ViewCall, Any], Any] = _parse_value,
+) -> list[Any]:
+    """Call the getters and return their parsed results. Raises Invalid(WRONG_DEPLOYMENT) if a contract lacks one."""
+    calls = []
+    for item in expectations:
+        view = ViewCall(record.get_contract(item.contract), item.getter, item.arguments)
+        calls.append(view.to_call(block)._replace(parse=partial(parse, item, view)))
+    with fail_permanently_on(Reason.WRONG_DEPLOYMENT):
+        try:
+            return await rpc.call_many(calls)
+        except Invalid as error:
+            raise Invalid(Reason.WRONG_DEPLOYMENT, "a contract's getter reverts") from error
 
 
 def format_value(value: object) -> str:

@@ -31,10 +31,10 @@ FAR_BEHIND_S: Final = 30.0  # an endpoint lags if it lacks a block that another 
 ABSURD_BLOCKS: Final = 1_000  # more than two advancing nodes of one provider ever lag together
 STILL_LOOKS: Final = 3  # checks without a new block until a node counts as stalled; a missed slot can cause one
 
+# Failures in which the node has not answered the call, so they say nothing about the call itself.
+NO_RESPONSE: Final = frozenset({Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT, Reason.RATE_LIMITED})
 # Failures that count against the endpoint. Rejecting one call, or not having a block yet, does not.
-_OWN_FAILURES: Final = frozenset(
-    {Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT, Reason.RPC_ERROR, Reason.RATE_LIMITED, Reason.BAD_SETTING}
-)
+_OWN_FAILURES: Final = NO_RESPONSE | {Reason.RPC_ERROR, Reason.BAD_SETTING}
 _BARRING: Final = frozenset({Reason.RATE_LIMITED, Reason.BAD_SETTING})
 
 
@@ -134,6 +134,10 @@ class Endpoints:
     def prefer(self, endpoint: Endpoint) -> None:
         """Try this endpoint first from now on."""
         self._current = endpoint
+
+    def has_fallback(self, endpoint: Endpoint) -> bool:
+        """Return whether there is another endpoint, whose last call has not failed."""
+        return any(item is not endpoint and item.failure is None for item in self.all)
 
     def find_rate_limit_wait(self, now: float) -> float | None:
         """Return the seconds until the first rate-limited endpoint can be retried, or None if none is rate-limited."""

@@ -14,7 +14,7 @@ import contextlib
 import json
 import ssl
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
@@ -32,7 +32,14 @@ from zarathustra.chain.nodes.answers import (
     parse_response,
     read_results,
 )
-from zarathustra.chain.nodes.endpoints import FIRST_REST_S, MAX_BATCH, Endpoint, Endpoints, validate_url
+from zarathustra.chain.nodes.endpoints import (
+    FIRST_REST_S,
+    MAX_BATCH,
+    SHORTEST_REST_S,
+    Endpoint,
+    Endpoints,
+    validate_url,
+)
 from zarathustra.chain.nodes.quantities import parse_quantity
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -55,6 +62,8 @@ FOLLOWING_S: Final = 5.0  # time for a new block to reach all of a provider's no
 HEADS_EVERY_S: Final = 15.0  # interval between comparisons of the endpoints' latest blocks
 UNUSED_INTERVALS: Final = 20  # comparisons that are skipped while no calls are made
 FIRST_HEADS_S: Final = 2.0  # how long the first call waits for the first comparison
+MAX_QUEUED_TIMEOUTS: Final = 6  # how many request timeouts a rate-limited call waits while other calls succeed
+WRONG_CHAIN: Final = "the RPC endpoint serves another chain"
 ALL_LOGS_HEADER: Final = "Zarathustra-Keeps-All-Logs"  # a private chain's responses have it, with the value "true"
 
 ObserveRequest = Callable[[str, str, float, bool], None]
@@ -148,6 +157,7 @@ class HttpRpc(Rpc):
         self._has_heads = asyncio.Event()
         self._was_called = asyncio.Event()
         self._required, self._required_until = BlockNumber(0), 0.0
+        self._served_at = 0.0  # the time of the last successful call
 
     async def __aenter__(self) -> Self:
         _ = self.w3  # the import blocks the event loop, so do it before a request can time out
@@ -221,10 +231,10 @@ class HttpRpc(Rpc):
     # ---- choosing an endpoint
 
     async def _call_with_failover(self, calls: Sequence[Call]) -> list[Any]:
-        """Try each endpoint in order. If one is rate-limited, wait for it as long as the request timeout allows."""
+        """Try each endpoint in order. If one is rate-limited, wait for it until `_compute_wait_limit`."""
         self._was_called.set()
         await self._wait_for_heads()
-        deadline = get_time() + self._timeout_s
+        started = get_time()
         has_waited = False
         while True:
             failures: list[Retry] = []
@@ -238,10 +248,18 @@ class HttpRpc(Rpc):
                     endpoint.note_failure(error, get_time())
                     failures.append(error)
             pause_s = self._endpoints.find_rate_limit_wait(get_time())
-            if pause_s is None or get_time() + pause_s > deadline:
+            if pause_s is None or get_time() + pause_s > self._compute_wait_limit(started):
                 raise _pick_failure(failures or [item.failure for item in self._endpoints.all if item.failure])
             await asyncio.sleep(pause_s)
             has_waited = True
+
+    def _compute_wait_limit(self, started: float) -> float:
+        """Return the time until which a call waits for a rate limit: one request timeout after the last success.
+
+        A burst of concurrent calls thus drains at the provider's rate, but an exhausted quota is reported soon.
+        """
+        after_last_success = max(started, self._served_at) + self._timeout_s
+        return min(after_last_success, started + MAX_QUEUED_TIMEOUTS * self._timeout_s)
 
     async def _call_endpoint(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
         try:
@@ -254,6 +272,7 @@ class HttpRpc(Rpc):
         return results
 
     def _note_success(self, endpoint: Endpoint) -> None:
+        self._served_at = get_time()
         endpoint.note_success()
         self._endpoints.prefer(endpoint)
 
@@ -304,18 +323,28 @@ class HttpRpc(Rpc):
     # ---- requests to one endpoint
 
     async def _send_in_batches(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
-        """Send calls in batches of the size that the endpoint accepts. If it rate-limits us midway, wait and retry."""
+        """Send calls in batches of the size that the endpoint accepts. If it rate-limits us midway, wait and go on.
+
+        Starting again would spend the rate limit on the same first calls, so a long list would never be finished.
+        """
         results: list[Any] = []
+        limited_since: float | None = None
         while len(results) < len(calls):
             batch = calls[len(results) : len(results) + endpoint.get_batch_limit(get_time())]
             try:
                 results += await self._send_or_split_batch(endpoint, batch)
+                limited_since = None
             except RateLimited as error:
-                pause_s = FIRST_REST_S if error.retry_after_s is None else error.retry_after_s
-                if not results or pause_s > self._timeout_s:
+                if not results or (limited_since is not None and self._endpoints.has_fallback(endpoint)):
+                    raise
+                if limited_since is None:
+                    limited_since = get_time()
+                elif len(batch) > 1:
+                    endpoint.limit_batch_size(len(batch) // 2, get_time())  # the limit counts each call in a batch
+                pause_s = FIRST_REST_S if error.retry_after_s is None else max(error.retry_after_s, SHORTEST_REST_S)
+                if get_time() + pause_s > limited_since + self._timeout_s:
                     raise
                 await asyncio.sleep(pause_s)
-                results += await self._send_or_split_batch(endpoint, batch)
         return results
 
     async def _send_or_split_batch(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
@@ -380,12 +409,23 @@ async def validate_chain_id(rpc: Rpc, chain_id: int) -> None:
     """
     if isinstance(rpc, HttpRpc):
         rpc.require_chain(chain_id)
-    try:
+    with fail_permanently_on(Reason.BAD_SETTING):
         await rpc.call_many([build_chain_id_check(chain_id)])
+
+
+@contextlib.contextmanager
+def fail_permanently_on(reason: Reason) -> Iterator[None]:
+    """Context manager that turns Retry with this reason into Invalid.
+
+    A check of the chain raises Retry in its parser, so that one faulty node is not believed before the others have been
+    asked. If that error is still raised after the failover, the chain itself fails the check.
+    """
+    try:
+        yield
     except Retry as error:
-        if error.reason is not Reason.BAD_SETTING:
+        if error.reason is not reason:
             raise
-        raise Invalid(Reason.BAD_SETTING, error.message, **error.details) from error
+        raise Invalid(reason, error.message, **error.details) from error
 
 
 def build_chain_id_check(chain_id: int) -> Call:
@@ -394,7 +434,7 @@ def build_chain_id_check(chain_id: int) -> Call:
     def parse(answer: Any) -> int:
         found = parse_quantity(answer)
         if found != chain_id:
-            raise Retry(Reason.BAD_SETTING, "the RPC endpoint serves another chain", found=found, expected=chain_id)
+            raise Retry(Reason.BAD_SETTING, WRONG_CHAIN, found=found, expected=chain_id)
         return found
 
     return Call("eth_chainId", (), parse)
@@ -435,4 +475,7 @@ def _pick_failure(failures: Sequence[Retry]) -> Retry:
         for failure in failures:
             if failure.reason is reason:
                 return failure
-    return next((failure for failure in failures if failure.reason is not Reason.BAD_SETTING), failures[-1])
+    on_our_chain = [failure for failure in failures if failure.reason is not Reason.BAD_SETTING] or [failures[-1]]
+    # These two stop a service, so they count only if no endpoint has been silent that might contradict them.
+    verdicts = (Reason.WRONG_DEPLOYMENT, Reason.UNFIT_CHAIN)
+    return next((failure for failure in on_our_chain if failure.reason not in verdicts), on_our_chain[0])

@@ -6,7 +6,8 @@ The Kafka and Prometheus clients are optional dependencies, so only the checks t
 import asyncio
 import shutil
 import time
-from collections.abc import Awaitable, Callable, Sequence, Set
+from collections.abc import Awaitable, Callable, Iterator, Sequence, Set
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
@@ -14,17 +15,19 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gas_budget import LOW_TASKS, MIN_TASKS, fetch_gas_prices
-from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.nodes.rpc import WRONG_CHAIN, HttpRpc
 from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.operator.restaking import describe_restaking
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.gas_costs import CERTIFICATE, KEEPER_CALL, format_gas_price
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address
+from zarathustra.core.types import Address, OperatorId
 from zarathustra.formats.architecture import CPU, ENGINES
 from zarathustra.formats.engines import find_engine
 from zarathustra.gateways.directory import Peer, exceeds_a_third
@@ -47,6 +50,35 @@ GAS_PER_TASK: Final = {"signing": CERTIFICATE, "keeper": KEEPER_CALL}  # in the 
 RECENTLY: Final = f"in the last {LOOKBACK_BLOCKS:,} blocks"
 PRIVATE: Final = "not checked, because PEER_NETWORKS is set"
 
+RESTORE_KEYS: Final = "Restore the folder from a backup. Its files need mode 600 and the same password."
+CORRECT_KAFKA: Final = "Correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."
+CORRECT_NODE: Final = "Correct ETH_RPC_URLS, or rpc_urls in the network file."
+NOT_CHECKED: Final = "This check could not run. Fix the other problems first, and run this command again."
+# Any check that reads the chain can meet these failures, which say nothing about what it checks.
+NODE_CURES: Final = {
+    Reason.RATE_LIMITED: "Run this command again in a minute. If it keeps failing, check your RPC plan's quota.",
+    Reason.RPC_TIMEOUT: "Run this command again. If your RPC node stays slow, check its load, or use another one.",
+    Reason.RPC_UNREACHABLE: "Start your RPC node, or correct ETH_RPC_URLS or rpc_urls in the network file.",
+    Reason.RPC_ERROR: "Check that your RPC node is running and in sync, and that it accepts your URL and API key.",
+    Reason.STALE_HEAD: "Wait until the node has caught up, or correct rpc_urls in the network file.",
+}
+
+
+class BrokenPrerequisite(Invalid):
+    """A check has failed on something that another check covers, such as the key folder. `cure` is that check's."""
+
+    def __init__(self, error: Invalid, cure: str) -> None:
+        super().__init__(error.reason, error.message, **error.details)
+        self.cure = cure
+
+
+@contextmanager
+def _prerequisite(cure: str) -> Iterator[None]:
+    try:
+        yield
+    except Invalid as error:
+        raise BrokenPrerequisite(error, cure) from error
+
 
 @dataclass(frozen=True)
 class Setup:
@@ -67,22 +99,49 @@ class Setup:
     def store_url(self) -> str:
         return self.network.ipfs_api_url or self.ipfs_api_url
 
+    @property
+    def operator_id(self) -> OperatorId:
+        with _prerequisite(RESTORE_KEYS):
+            return self.keys.operator_id
+
     async def fetch_standing(self) -> Standing:
-        return await fetch_standing(self.reader.rpc, self.reader.deployment, self.keys.operator_id)
+        return await fetch_standing(self.reader.rpc, self.reader.deployment, self.operator_id)
 
 
 @dataclass(frozen=True)
 class Check:
-    """A named health check. `run` raises Invalid or Retry on failure, and `cure` tells the user how to fix it."""
+    """A named health check. `run` raises Invalid or Retry on failure, and `cure` tells the user how to fix it.
+
+    A check that depends on something else lists the `reasons` of its own failures. Others get the advice `otherwise`.
+    """
 
     name: str
     run: Callable[[Setup], Awaitable[str]]
     cure: str
+    reasons: tuple[Reason, ...] | None = None
+    otherwise: str = NOT_CHECKED
+
+    def advise(self, error: ZarathustraError) -> str:
+        """Return the advice for this check's failure, whose cause may be the RPC node or the key folder instead."""
+        if isinstance(error, BrokenPrerequisite):
+            return error.cure
+        if cure := _find_node_cure(error):
+            return cure
+        return self.cure if self.reasons is None or error.reason in self.reasons else self.otherwise
+
+
+def _find_node_cure(error: ZarathustraError) -> str | None:
+    if isinstance(error, HistoryPruned):
+        return "Use an RPC node that keeps recent logs."
+    if error.message == WRONG_CHAIN:
+        return CORRECT_NODE
+    is_refused = isinstance(error, Refused)  # its reason can be LOW_BALANCE, although no account of ours is involved
+    return NODE_CURES.get(Reason.RPC_ERROR if is_refused else error.reason)
 
 
 async def check_keys(setup: Setup) -> str:
     setup.keys.validate()
-    return format_address(Address(setup.keys.operator_id))
+    return format_address(Address(setup.operator_id))
 
 
 async def check_nodes(setup: Setup) -> str:
@@ -142,10 +201,12 @@ async def check_seat(setup: Setup) -> str:
     seat = await fetch_operator_set_entry(setup.reader, standing)
     if seat is None:
         raise Invalid(Reason.NOT_ACTIVE, "the operator is not in the newest sealed set", version=standing.set_version)
-    if seat.operator_id != setup.keys.operator_id:
+    if seat.operator_id != setup.operator_id:
         signing_address = format_address(Address(seat.operator_id))
         raise Invalid(Reason.NOT_ACTIVE, "the sealed set has a different signing key", signing_address=signing_address)
-    if seat.public_key != setup.keys.voting_key:
+    with _prerequisite(RESTORE_KEYS):
+        voting_key = setup.keys.voting_key
+    if seat.public_key != voting_key:
         raise Invalid(Reason.BAD_KEY, "the sealed set has a different voting key", public_key=seat.public_key.hex())
     return f"version {standing.set_version}, slot {seat.slot}"
 
@@ -160,7 +221,7 @@ async def check_slashes(setup: Setup) -> str:
 async def check_votes(setup: Setup) -> str:
     reader, head = setup.reader, await setup.reader.tasks.fetch_block_number()
     search = EventSearch(reader.rpc, reader.deployment)
-    votes = await fetch_counted_votes(reader.tasks, search, setup.keys.operator_id, head - LOOKBACK_BLOCKS, head)
+    votes = await fetch_counted_votes(reader.tasks, search, setup.operator_id, head - LOOKBACK_BLOCKS, head)
     if is_losing_votes(votes):
         raise Invalid(Reason.NOT_EARNING, f"the last {count_missed(votes)} tasks settled without your vote")
     return f"{sum(votes)} of the last {len(votes)} counted" if votes else f"no task of yours settled {RECENTLY}"
@@ -178,7 +239,9 @@ async def check_backlog(setup: Setup) -> str:
 async def check_gas(setup: Setup) -> str:
     prices, texts = await fetch_gas_prices(setup.reader.rpc), []
     price = format_gas_price(prices.price)
-    for account, (role, use) in zip(setup.keys.gas_accounts, GAS_PER_TASK.items(), strict=False):
+    with _prerequisite(RESTORE_KEYS):
+        accounts = setup.keys.gas_accounts
+    for account, (role, use) in zip(accounts, GAS_PER_TASK.items(), strict=False):
         balance = await setup.reader.market.fetch_balance(account)
         if (tasks := prices.count_affordable(balance, use)) < MIN_TASKS:
             why = f"at {price}, the {role} account can pay for {tasks} of a competition's {MIN_TASKS} tasks"
@@ -209,8 +272,9 @@ async def check_topics(setup: Setup) -> str:
     from zarathustra.bus.kafka.grants import list_operator_topics
     from zarathustra.bus.topics import load_catalogue
 
-    needed = list_operator_topics(load_catalogue(), setup.keys.operator_id)
-    missing = await fetch_missing_topics(setup.bus, needed)
+    needed = list_operator_topics(load_catalogue(), setup.operator_id)
+    with _prerequisite(CORRECT_KAFKA):
+        missing = await fetch_missing_topics(setup.bus, needed)
     if missing:
         raise Invalid(Reason.BAD_SETTING, "topics are missing", count=len(missing), first=missing[0])
     return "all exist"
@@ -228,10 +292,10 @@ async def check_gateway(setup: Setup) -> str:
     """Check the published gateway from outside. An operator on a shared cluster needs none."""
     if setup.reader.deployment.gateways is None:
         return "not used: this network has no Gateways contract, so its operators share one Kafka cluster"
-    if url := await fetch_gateway_url(setup.reader, setup.keys.operator_id):
+    if url := await fetch_gateway_url(setup.reader, setup.operator_id):
         if setup.has_private_peers:
             return f"{url}, {PRIVATE}"
-        if await probe_gateway(setup.reader, setup.keys.operator_id, url):
+        if await probe_gateway(setup.reader, setup.operator_id, url):
             return url
         return f"{url}, but its proxy refuses large uploads from clients of 0.4.0: {RAISE_LIMIT}"
     if setup.has_gateway:
@@ -247,7 +311,7 @@ async def check_peers(setup: Setup) -> str:
     if setup.has_private_peers:
         return await check_private_peers(setup.service_urls)
     directory = await pool.fetch_directory()
-    peers = directory.without([setup.keys.operator_id]).peers
+    peers = directory.without([setup.operator_id]).peers
 
     async def fetch_lost_stake(peer: Peer) -> int:
         try:
@@ -325,29 +389,69 @@ async def check_disk(setup: Setup) -> str:
 
 
 CHECKS: Final = (
-    Check("keys", check_keys, "Restore the folder from a backup. Its files need mode 600 and the same password."),
-    Check("nodes", check_nodes, "Wait until the node has caught up, or correct rpc_urls in the network file."),
-    Check("markets", check_markets, "Get the network's current file, and restart every service with it."),
-    Check("clock", check_clock, "Synchronize the clock, for example with chrony."),
-    Check("registration", check_registration, "Run `zarathustra operator register`, or `unjail` if it is jailed."),
-    Check("stake", check_stake, "Run `zarathustra operator top-up`."),
-    Check("restaking", check_restaking, "See docs/guides/restaking.md."),
+    Check("keys", check_keys, RESTORE_KEYS),
     Check(
-        "sealed set", check_seat, "Run `zarathustra operator seal` when the activation delay and the epoch are over."
+        "nodes",
+        check_nodes,
+        "Get the network's current file. If you have it, use another RPC node.",
+        (Reason.WRONG_DEPLOYMENT,),
+        CORRECT_NODE,
     ),
-    Check("gas", check_gas, "Run `zarathustra operator fund`, or send ETH to the account."),
-    Check("kafka", check_kafka, "Correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."),
-    Check("topics", check_topics, "Run `zarathustra topics --operator` with the same folder."),
+    Check(
+        "markets",
+        check_markets,
+        "Get the network's current file, and restart every service with it.",
+        (Reason.UNKNOWN_MARKET,),
+    ),
+    Check("clock", check_clock, "Synchronize the clock, for example with chrony.", (Reason.WRONG_CLOCK,)),
+    Check(
+        "registration",
+        check_registration,
+        "Run `zarathustra operator register`, or `unjail` if it is jailed.",
+        (Reason.NOT_ACTIVE,),
+    ),
+    Check("stake", check_stake, "Run `zarathustra operator top-up`.", (Reason.LOW_BALANCE,)),
+    Check("restaking", check_restaking, "See docs/guides/restaking.md.", (Reason.NOT_ACTIVE,)),
+    Check(
+        "sealed set",
+        check_seat,
+        "Run `zarathustra operator seal` when the activation delay and the epoch are over.",
+        (Reason.NOT_ACTIVE, Reason.BAD_KEY),
+    ),
+    Check("gas", check_gas, "Run `zarathustra operator fund`, or send ETH to the account.", (Reason.LOW_BALANCE,)),
+    Check("kafka", check_kafka, CORRECT_KAFKA),
+    Check(
+        "topics",
+        check_topics,
+        "Run `zarathustra topics --operator` with the same folder.",
+        (Reason.BAD_SETTING,),
+        CORRECT_KAFKA,
+    ),
     Check("store", check_store, "Start your store, or correct IPFS_API_URL or ipfs_api_url in the network file."),
-    Check("gateway", check_gateway, "Start the gateway and its proxy, and run `zarathustra operator set-gateway`."),
-    Check("peers", check_peers, "Check your DNS, outbound firewall and PEER_NETWORKS. Otherwise tell those operators."),
+    Check(
+        "gateway",
+        check_gateway,
+        "Start the gateway and its proxy, and run `zarathustra operator set-gateway`.",
+        (Reason.BAD_SETTING, Reason.BAD_ARGUMENT, Reason.GATEWAY_FAILED, Reason.WRONG_GATEWAY),
+    ),
+    Check(
+        "peers",
+        check_peers,
+        "Check your DNS, outbound firewall and PEER_NETWORKS. Otherwise tell those operators.",
+        (Reason.GATEWAY_FAILED,),
+    ),
     Check(
         "evaluator", check_evaluator, "Start or reconfigure the evaluator service, or pass its address in --evaluator."
     ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
     Check("services", check_services, "Run `zarathustra reason CODE` for a code in brackets, or start the service."),
-    Check("slashes", check_slashes, "See docs/guides/runbooks.md#slashed."),
-    Check("votes", check_votes, "Fix the other problems first. This check passes after your next vote that counts."),
-    Check("backlog", check_backlog, "Use an RPC node that keeps recent logs."),
+    Check("slashes", check_slashes, "See docs/guides/runbooks.md#slashed.", (Reason.NOT_EARNING,)),
+    Check(
+        "votes",
+        check_votes,
+        "Fix the other problems first. This check passes after your next vote that counts.",
+        (Reason.NOT_EARNING,),
+    ),
+    Check("backlog", check_backlog, NOT_CHECKED),
 )

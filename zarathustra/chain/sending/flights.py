@@ -99,6 +99,7 @@ class Flight:
     sent_at: BlockNumber | None = None  # latest block when we began to wait, or last rebroadcast
     journal: Journal | None = None
     odd_since: float | None = None  # when the node's nonce count first disagreed with ours
+    nonce_reads: int = 0  # how often the sender had read its nonce from the chain before the simulation
     first_gas: int = field(init=False)  # the lowest gas limit of its versions
 
     def __post_init__(self) -> None:

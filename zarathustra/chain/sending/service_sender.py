@@ -8,10 +8,8 @@ be replaced. It is mined as soon as anything can be sent, and until then the nex
 
 import asyncio
 import math
-from contextlib import suppress
 from typing import Final
 
-from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.fees import BUMP_DENOMINATOR, BUMP_NUMERATOR, Fees
 from zarathustra.chain.sending.flights import Flight, GasTooExpensive, Journal, Mined, RecordIntent, Transaction
@@ -76,8 +74,7 @@ class ServiceSender(Sender):
 
     async def _submit(self, transaction: Transaction, journal: Journal | None) -> Flight:
         if self._abandoned:
-            # An abandoned transaction may be the same call. If the nonce were read after the simulation, that one could
-            # be mined in between, and this one would follow it and revert.
+            # An abandoned transaction may be the same call, so wait for its outcome before simulating this one.
             self._require_below_cap(await self._view.fetch_base_fee())
             await self.fetch_next_nonce()
         return await super()._submit(transaction, journal)
@@ -117,8 +114,3 @@ class ServiceSender(Sender):
             raise
         self._require_below_cap(await self._view.fetch_base_fee())
         return True
-
-    async def _require_effect(self, transaction: Transaction) -> None:
-        with suppress(Refused):  # the node has not run the call, which says nothing about it
-            if await self.simulate(transaction) == transaction.idle_result:
-                raise Invalid(Reason.NO_EFFECT, "the pending transaction has nothing left to do")

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from zarathustra.chain.calls import LATEST, build_request, explain_revert, explain_reverts
 from zarathustra.chain.nodes.answers import Refused, validate_results
+from zarathustra.chain.nodes.endpoints import NO_RESPONSE
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
 from zarathustra.chain.port import Receipt
@@ -58,9 +59,6 @@ MAX_UNEXPLAINED: Final = 8
 
 MAX_RESTARTS: Final = 5  # retries after another process used our nonce
 NO_NONCE: Final = -1  # no nonce has been allocated yet
-
-# After these errors, we cannot know whether a node accepted the transaction.
-_NO_RESPONSE: Final = frozenset({Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT, Reason.RATE_LIMITED})
 
 
 class NonceTaken(Exception):  # noqa: N818  # internal: `send` retries with a new nonce
@@ -122,6 +120,7 @@ class Sender:
         self._max_fee = max_fee
         self._lock = asyncio.Lock()
         self._next_nonce: int | None = None  # None: read it from the chain
+        self._nonce_reads = 0  # how often it was read from the chain or discarded, which outdates simulations
         self._in_flight: set[int] = set()
         self._last_receipt: Receipt | None = None
         self._pause: asyncio.Task[None] | None = None  # shared sleep until the next poll
@@ -241,11 +240,14 @@ class Sender:
         If the mempool limits this account, retry after an earlier one is mined.
         """
         while True:
+            nonce_reads = self._nonce_reads
             _, gas, fees = await asyncio.gather(
                 self.simulate(transaction), self._estimate_gas(transaction), self._view.fetch_fees()
             )
             try:
-                flight = Flight(transaction, NO_NONCE, gas, self._choose_fees(fees), journal=journal)
+                flight = Flight(
+                    transaction, NO_NONCE, gas, self._choose_fees(fees), journal=journal, nonce_reads=nonce_reads
+                )
                 return await self._launch(flight)
             except _MempoolLimit:
                 await self._wait_for_any_pending()  # outside the lock, which pending transactions may need
@@ -265,14 +267,25 @@ class Sender:
         async with self._lock:
             flight.nonce = await self._find_nonce()
             try:
+                if flight.nonce > 0 and flight.nonce_reads != self._nonce_reads:
+                    # An earlier process may have sent the same call. If that was mined after our simulation, the nonce
+                    # that we have read since is the next one, and this transaction would be a duplicate.
+                    await self._require_effect(flight.transaction)
                 await self._broadcast(flight)
             except BaseException as error:
                 # Keep the count that we saw: the provider's next node may lag and report a lower one.
                 self._next_nonce = error.next_nonce if isinstance(error, NonceTaken) else None
+                self._nonce_reads += 1
                 raise
             self._in_flight.add(flight.nonce)
             self._next_nonce = flight.nonce + 1
             return flight
+
+    async def _require_effect(self, transaction: Transaction) -> None:
+        """Simulate a transaction again. Raises Invalid if it would now revert, or have nothing to do."""
+        with suppress(Refused):  # the node has not run the call, which says nothing about it
+            if await self.simulate(transaction) == transaction.idle_result:
+                raise Invalid(Reason.NO_EFFECT, "the pending transaction has nothing left to do")
 
     async def _find_nonce(self) -> int:
         if self._next_nonce is not None and not self._in_flight:
@@ -283,11 +296,20 @@ class Sender:
             mined = await self._view.count_mined()
             if not self._in_flight and await self._view.count_pending() > mined:
                 await self._wait_for_poll()
-                mined = max(mined, await self._view.count_mined())
+                if (count := await self._view.count_mined()) > mined:
+                    mined = count
+                    await self._require_nodes_with(mined)
             self._next_nonce = mined
+            self._nonce_reads += 1
         while self._next_nonce in self._in_flight:
             self._next_nonce += 1
         return self._next_nonce
+
+    async def _require_nodes_with(self, mined_count: int) -> None:
+        """Keep the next simulation away from a lagging node that lacks this account's latest transaction."""
+        progress = await self._view.fetch_progress(())
+        is_lagging = progress.mined_count < mined_count
+        self._rpc.require_block(BlockNumber(progress.block + 1) if is_lagging else progress.block)
 
     async def _rewind_after_reorg(self, nonce: int) -> int:
         """Return `nonce`, or the first earlier one whose transaction a reorg has dropped from chain and mempool."""
@@ -346,14 +368,14 @@ class Sender:
                 return True
             mined_count = await self._view.count_mined()
         except Retry:
-            if error.reason in _NO_RESPONSE:
+            if error.reason in NO_RESPONSE:
                 return True  # the outcome is unknown
             raise
         if mined_count > flight.nonce:
             if flight.hashes or is_known is None:
                 return True  # one of our broadcasts may be the mined one; polling will tell
             raise NonceTaken(mined_count) from error
-        if error.reason in _NO_RESPONSE:
+        if error.reason in NO_RESPONSE:
             raise error
         return False
 

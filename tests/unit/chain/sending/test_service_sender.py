@@ -173,3 +173,22 @@ def test_transaction_that_is_mined_during_its_check_is_not_taken_for_needless() 
         assert len(node.offered) == len(node.mined) == 1
 
     play(scenario, base_gwei=10)
+
+
+@pytest.mark.parametrize("has_other_call", [False, True], ids=["alone", "behind another call"])
+def test_call_that_is_pending_during_a_restart_is_not_sent_twice(has_other_call: bool) -> None:
+    async def scenario(node: Node, sender: ServiceSender) -> None:
+        (await leave_pending(node, sender)).cancel()
+        node.is_first_done = lambda: bool(node.mined)
+        restarted = open_sender(node)
+        others = [asyncio.create_task(restarted.send(NEXT))] if has_other_call else []
+        sending = asyncio.create_task(restarted.send(FIRST))
+        await asyncio.sleep(0.5)
+        node.is_mining = True
+        node.mine()
+        with pytest.raises(Invalid, match=r"^reverted:"):
+            await sending
+        await asyncio.gather(*others)
+        assert [bytes(fields["data"]) for fields in node.contents].count(FIRST.data) == 1
+
+    play(scenario, base_gwei=10)

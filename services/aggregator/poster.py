@@ -158,8 +158,8 @@ class Poster:
     async def _wait_for_turn(self, certificate: CertificateIssued) -> Task:
         """Wait until this operator should post a certificate (the aggregated votes), and return the task as it is then.
 
-        Operators take turns posting. After `takeover_blocks` blocks, they also post out of turn, one after another.
-        Returns at once if the task no longer accepts the certificate.
+        Operators take turns posting. After `takeover_blocks` blocks, they also post out of turn, one after another,
+        or sooner if the certificate would expire. Returns at once if the task no longer accepts the certificate.
         """
         clock, reader, vote = self._ports.clock, self._ports.reader, _vote_of(certificate)
         head = first = await clock.wait_for(0)

@@ -11,6 +11,7 @@ from zarathustra.core.task import Operator, Task, turn_of
 from zarathustra.core.types import BlockNumber, OperatorId
 
 SPARE_BLOCKS: Final = 4  # for a takeover to be mined
+MIN_SPARE_BLOCKS: Final = 2  # the same, for a transaction that is about to expire
 
 
 @dataclass(frozen=True)
@@ -30,12 +31,27 @@ class Rotation:
 
         After `takeover_blocks`, the next operator in the rotation takes over, and then another one after every half of
         that time. If the transaction would expire before the last takeover, the intervals shrink so that all fit.
+        If it would expire before the first one, the takeovers begin at once.
         """
         start, count = first + takeover_blocks, len(self.operators)
-        turns_away = next((turns for turns in range(count) if self.is_our_turn(start + turns * self.turn_blocks)), 0)
+        if is_in_time(BlockNumber(first + 1)) and not is_in_time(BlockNumber(start + SPARE_BLOCKS)):
+            return self._plan_urgent_takeover(first, takeover_blocks, is_in_time)
+        turns_away = self._count_turns_away(start)
         delays = range(count * takeover_blocks // 2)
         window = bisect_left(delays, True, key=lambda delay: not is_in_time(BlockNumber(start + delay + SPARE_BLOCKS)))
         return start + window * max(0, turns_away - 1) // count
+
+    def _plan_urgent_takeover(self, first: int, max_delay: int, is_in_time: Callable[[BlockNumber], bool]) -> int:
+        """Spread the operators over the blocks that are left, so that each sees whether the one before succeeded."""
+        delays = (delay for delay in range(max_delay + 1) if is_in_time(BlockNumber(first + delay + MIN_SPARE_BLOCKS)))
+        longest_delay = max(delays, default=0)
+        interval = max(1, longest_delay // len(self.operators))
+        return first + min(self._count_turns_away(first) * interval, longest_delay)
+
+    def _count_turns_away(self, head: int) -> int:
+        """Return how many operators have their turn before ours, from the block after `head`."""
+        turns = range(len(self.operators))
+        return next((turn for turn in turns if self.is_our_turn(head + turn * self.turn_blocks)), 0)
 
 
 async def fetch_rotation(reader: TaskReader, task: Task, own_id: OperatorId) -> Rotation:

@@ -370,3 +370,21 @@ async def test_certificate_waits_without_further_tries_while_gas_is_above_the_ca
         driver.chain.close_task(TASK.task_id)
     await driver.mine(3 * TURN_BLOCKS if does_gas_fall else 1)
     assert len(await posting) == len(sender.posted) == int(does_gas_fall)
+
+
+async def test_certificate_is_posted_out_of_turn_if_gas_falls_shortly_before_the_deadline(
+    poster: Poster, sender: FakeSender, driver: ChainDriver
+) -> None:
+    gas_falls_at = AFTER_OURS + 3 * TURN_BLOCKS
+    task = driver.chain.put_task(replace(TASK, deadline=BlockNumber(gas_falls_at + TAKEOVER_BLOCKS)))
+    sender.is_above_cap = True
+    posting = asyncio.create_task(post(poster))
+    await until(lambda: sender.gas_refusals == 1)
+    await driver.mine(gas_falls_at - OUR_TURN - 1)
+
+    sender.is_above_cap = False
+    await driver.mine()
+    assert sender.posted == []  # the operator whose turn it is goes first
+    await driver.mine(task.deadline - gas_falls_at - 2)
+    assert sender.posted == [CERTIFICATE]
+    await posting

@@ -36,3 +36,17 @@ def test_every_operator_posts_before_the_certificate_expires(lifetime: int) -> N
 
 def test_nobody_waits_without_takeover_blocks() -> None:
     assert set(list_waits(100, takeover_blocks=0)) == {0}
+
+
+@pytest.mark.parametrize("first", range(100, 150, 7))
+@pytest.mark.parametrize("lifetime", range(2, 14))
+def test_every_operator_posts_a_certificate_that_expires_before_the_first_takeover(first: int, lifetime: int) -> None:
+    assert max(list_waits(first, lifetime=lifetime)) + 1 < lifetime
+
+
+def test_operators_still_take_over_one_by_one_shortly_before_the_expiry() -> None:
+    assert list_waits(100, lifetime=9)[:6] == [0, 1, 2, 3, 4, 5]
+
+
+def test_proof_of_a_conflict_in_an_ended_task_is_not_urgent() -> None:
+    assert list_waits(100, lifetime=0)[3:] == [10] * 7

@@ -23,7 +23,7 @@ from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Retry
 from zarathustra.core.reorgs import Header
-from zarathustra.core.slots import ARRIVAL_SECONDS, SLOT_SECONDS, adjust_arrival, follows_slots
+from zarathustra.core.slots import ARRIVAL_SECONDS, SLOT_SECONDS, adjust_arrival, follows_slots, is_late
 from zarathustra.core.types import Address, BlockNumber
 from zarathustra.system.loop_clock import get_time
 
@@ -61,6 +61,7 @@ class RecentBlocks(Rpc):
         self._blocks: list[_Block] = []  # each is the parent of the next
         self._punctual_heads = 0
         self._arrival_s = ARRIVAL_SECONDS
+        self._late_blocks = 0  # in a row, since the estimate of their arrival last changed
         self._missed_at_s = 0.0  # the Unix time of the last poll that found no new block
         self._due_at = 0.0  # the event loop's time at which the next block should have arrived
         self._required = BlockNumber(0)
@@ -104,11 +105,16 @@ class RecentBlocks(Rpc):
         last = self._blocks[-1].header if self._blocks else None
         self._punctual_heads = self._punctual_heads + 1 if last and follows_slots(last, head, now_s) else 0
         if self.get_slot_wait() is not None:
-            missed_s, found_s = self._missed_at_s - head.timestamp_s, polled_at_s - head.timestamp_s
-            self._arrival_s = adjust_arrival(self._arrival_s, missed_s=missed_s, found_s=found_s)
+            self._note_arrival(missed_s=self._missed_at_s - head.timestamp_s, found_s=polled_at_s - head.timestamp_s)
         self._due_at = get_time() + head.timestamp_s + SLOT_SECONDS + self._arrival_s - now_s
         ancestors = self._blocks if last and last.block_hash == head.parent_hash else []
         self._blocks = [*ancestors, block][-KEPT_BLOCKS:]
+
+    def _note_arrival(self, *, missed_s: float, found_s: float) -> None:
+        before_s = self._arrival_s
+        self._arrival_s = adjust_arrival(before_s, missed_s=missed_s, found_s=found_s, late_before=self._late_blocks)
+        is_run = is_late(before_s, missed_s=missed_s) and self._arrival_s == before_s
+        self._late_blocks = self._late_blocks + 1 if is_run else 0
 
     async def _try_cache(self, calls: Sequence[Call]) -> list[Any] | None:
         blocks, wait = self._blocks, self.get_slot_wait()

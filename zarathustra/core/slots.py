@@ -7,9 +7,10 @@ from zarathustra.core.reorgs import Header
 SLOT_SECONDS: Final = 12
 ARRIVAL_SECONDS: Final = 3.0  # into its slot, by when most blocks reach a provider today; the earliest estimate
 MAX_ARRIVAL_SECONDS: Final = 10.0
-# With these steps, the estimate settles where about one block in ten is late.
-LATER_SECONDS: Final = 1.0
-EARLIER_SECONDS: Final = 0.1
+# A poll also misses a block if it reaches a provider's node that lags. Polling later does not help against that, and
+# it rarely happens several times in a row, so only a run of late blocks raises the estimate.
+LATE_RUN_BLOCKS: Final = 3
+EARLIER_SECONDS: Final = 0.1  # by which each punctual block lowers the estimate
 JITTER_SECONDS: Final = 0.5  # a poll this close to the estimate counts as a test of it
 ROUNDING_SECONDS: Final = 1  # a development chain rounds the time at which it mines
 
@@ -27,14 +28,21 @@ def follows_slots(earlier: Header, head: Header, now_s: float) -> bool:
     return slots > 0 and is_aligned and has_slot_for_each_block and is_recent
 
 
-def adjust_arrival(arrival_s: float, *, missed_s: float, found_s: float) -> float:
+def is_late(arrival_s: float, *, missed_s: float) -> bool:
+    """Return whether a poll at the estimated arrival, or after it, did not find the block yet."""
+    return missed_s >= arrival_s - JITTER_SECONDS
+
+
+def adjust_arrival(arrival_s: float, *, missed_s: float, found_s: float, late_before: int = 0) -> float:
     """Return a better estimate of when blocks arrive, which depends on the provider and on the fork (EIP-7732).
 
     All times count from the start of one block's slot. A poll at `missed_s` did not find that block yet, and one at
-    `found_s` did. Polls that were far from the estimate, such as an idle service's, leave it unchanged.
+    `found_s` did. `late_before` blocks in a row were late before this one. Polls that were far from the estimate, such
+    as an idle service's, leave it unchanged.
     """
-    if missed_s >= arrival_s - JITTER_SECONDS:
-        return min(arrival_s + LATER_SECONDS, MAX_ARRIVAL_SECONDS)
+    if is_late(arrival_s, missed_s=missed_s):
+        is_confirmed = late_before + 1 >= LATE_RUN_BLOCKS
+        return min(max(arrival_s, found_s), MAX_ARRIVAL_SECONDS) if is_confirmed else arrival_s
     if found_s <= arrival_s + JITTER_SECONDS:
         return max(arrival_s - EARLIER_SECONDS, ARRIVAL_SECONDS)
     return arrival_s

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
+from statistics import fmean
 
 import pytest
 
@@ -236,6 +237,26 @@ def test_clock_learns_that_blocks_arrive_late_and_then_that_they_are_early_again
         assert age_s <= 10
         calls, age_s = await follow(scene, clock, delay_s=0, blocks=70)
         assert (calls, age_s) == (70, pytest.approx(ARRIVAL_SECONDS, abs=0.01))
+        jobs.cancel()
+
+    simulate(play())
+
+
+def test_polls_that_reach_a_lagging_node_do_not_delay_the_other_blocks() -> None:
+    async def play() -> None:
+        async def poll() -> BlockNumber:
+            return (await scene.cache.poll_head()).number
+
+        scene, random, ages_s = Scene(), Random(0), []
+        clock = BlockClock(poll, poll_seconds=2, get_slot_wait=scene.cache.get_slot_wait)
+        jobs = asyncio.gather(scene.node.keep_mining(SLOT_SECONDS), clock.run(asyncio.Event()), return_exceptions=True)
+        await clock.wait_for(5)
+        scene.node.choose_lag = lambda: 1 if random.random() < 0.15 else 0
+        for _ in range(500):
+            await clock.wake()
+            head = await clock.wait_for_next()
+            ages_s.append(now_ms() / 1_000 - int(scene.node.blocks[head]["timestamp"], 16))
+        assert fmean(ages_s) < ARRIVAL_SECONDS + 1
         jobs.cancel()
 
     simulate(play())

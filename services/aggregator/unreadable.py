@@ -57,7 +57,10 @@ class TaskFailures:
             try:
                 return await read()
             except Retry as error:
-                if isinstance(error, TooEarly) or error.reason in OUTAGES:
+                # One task's log query can time out on a healthy node, and waiting for it would block all other tasks.
+                # In an outage, the read of its storage fails too.
+                is_outage = error.reason in OUTAGES and error.reason is not Reason.RPC_TIMEOUT
+                if isinstance(error, TooEarly) or is_outage:
                     raise
                 is_open = await _fetch_is_open(task_id, view, clock.head)
                 failure = self._failures[task_id] = _Failure(clock.head, error.reason, error.message, is_open)

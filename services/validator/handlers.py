@@ -241,7 +241,9 @@ class Validator:
             self._unknown.admit(evaluation.performer, evaluation.task_id, self._ports.clock.head)
         if isinstance(error, TooEarly) or error.reason is Reason.UNKNOWN_TASK:
             self._unsettled.admit(evaluation.performer, evaluation, self._ports.clock.head)
-        if not isinstance(error, TooEarly) and error.reason not in OUTAGES:
+        # A node can also be down with an error, such as HTTP 502. Then the polls of its head fail too.
+        is_outage = error.reason in OUTAGES or (error.reason is Reason.RPC_ERROR and self._ports.clock.is_failing)
+        if not isinstance(error, TooEarly) and not is_outage:
             # All performers propose in a new market, so its proposals share one limit.
             source = error.reason if error.reason is Reason.UNKNOWN_MARKET else evaluation.performer
             self._unreadable.admit(source, evaluation, BlockNumber(self._ports.clock.head // RETRY_BLOCKS))

@@ -60,7 +60,8 @@ class FakeChain:
     """
 
     def __init__(self, operators: OperatorSet, *, head: int = 0, turn_blocks: int = 5) -> None:
-        self.is_reachable = True  # if False, every read raises Retry(RPC_UNREACHABLE)
+        self.is_reachable = True  # if False, every read raises Retry(outage_reason)
+        self.outage_reason = Reason.RPC_UNREACHABLE
         self.turn_blocks = turn_blocks
         self.min_operators = 1
         self.project_count = 0
@@ -280,7 +281,7 @@ class FakeChain:
 
     def _check_reachable(self) -> None:
         if not self.is_reachable:
-            raise Retry(Reason.RPC_UNREACHABLE, "ask node")
+            raise Retry(self.outage_reason, "ask node")
 
 
 @dataclass

@@ -2,13 +2,13 @@
 
 from typing import Final
 
+from zarathustra.chain.nodes.endpoints import NO_RESPONSE
 from zarathustra.chain.port import TaskReader
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import TaskId
 
-OUTAGES: Final = frozenset({Reason.RPC_UNREACHABLE, Reason.RATE_LIMITED})  # failures that no single task can cause
+OUTAGES: Final = NO_RESPONSE  # failures of our own node, for which no sender is to blame
 
 
 async def fetch_announced_task(reader: TaskReader, task_id: TaskId) -> Task:

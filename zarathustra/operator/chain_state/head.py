@@ -85,6 +85,11 @@ class BlockClock:
         return not self._awake.is_set()
 
     @property
+    def is_failing(self) -> bool:
+        """Whether the last poll failed."""
+        return self._failure is not None
+
+    @property
     def has_slots(self) -> bool:
         """Whether the blocks come in Ethereum's slots."""
         return self._get_slot_wait() is not None

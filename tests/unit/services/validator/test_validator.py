@@ -387,6 +387,24 @@ async def test_rpc_outage_does_not_count_against_a_senders_rate_limit(scene: Sce
     assert await put_back_many(scene, site, task) is Reason.RPC_UNREACHABLE
 
 
+@pytest.mark.parametrize("reason", [Reason.RPC_TIMEOUT, Reason.RPC_ERROR])
+async def test_slow_or_stopped_node_costs_no_proposal(
+    scene: Scene, task: Task, reason: Reason, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("services.validator.handlers.MAX_WAITING", 2)
+    site = scene.open_site()
+    evaluation, report = await scene.evaluate(task)
+    await scene.vote(site, await scene.propose(task))
+    await scene.driver.mine()
+    scene.chain.is_reachable, scene.chain.outage_reason = False, reason
+    if reason is Reason.RPC_ERROR:  # only the failing polls tell it from a problem of one task
+        scene.driver.clock._fetch = scene.chain.fetch_block_number
+        await scene.driver.clock._poll()
+    for number in range(3):
+        with pytest.raises(Retry, match=f"^{reason.code}:"):
+            await site.validator.on_evaluation(deliver(seal(replace(evaluation, gain_lower_bound=number), report)))
+
+
 async def test_proposal_for_an_unknown_task_is_retried(scene: Scene, task: Task, site: Site) -> None:
     """Our node may lag behind the performer's node."""
     record = await scene.propose(task)

@@ -71,7 +71,8 @@ def _render_as_text(
 def _render_plain_line(_logger: structlog.typing.WrappedLogger, _method: str, event: structlog.typing.EventDict) -> str:
     """Render a record for a person, as its level, its message and its cause."""
     cause = f": {event['error']}" if "error" in event else ""
-    return escape(f"{event['level']}: {event['event']}{cause}")
+    message = str(event["event"]).removeprefix("Warning: ")
+    return escape(f"{event['level']}: {message}{cause}")
 
 
 def _route_library_logs(processors: list[structlog.typing.Processor], stream: TextIO) -> None:

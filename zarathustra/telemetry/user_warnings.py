@@ -44,7 +44,12 @@ def shorten_python_warnings() -> Iterator[None]:
         warnings.formatwarning = original
 
 
+def word_for_caller(text: str) -> str:
+    """Return a message as the enclosing `reword_warnings` words it, if there is one."""
+    return _REWORD.get()(text)
+
+
 def warn_user(text: str) -> None:
     """Show a sentence to the user. Code that only clients run calls this instead of logging a record with fields."""
     report = _PRINTER.get() or get_logger().warning
-    report(_REWORD.get()(text))
+    report(word_for_caller(text))

@@ -1,6 +1,6 @@
 """Tests of the order of the leaderboard and the final ranking."""
 
-from zarathustra.relaying.ranking import Result, rank_board, rank_results
+from zarathustra.relaying.ranking import LatePlace, Result, rank_board, rank_results
 from zarathustra.relaying.responses import BoardRow, Evidence
 
 A, B, C, D = (bytes([number]) * 20 for number in range(4))
@@ -8,6 +8,13 @@ A, B, C, D = (bytes([number]) * 20 for number in range(4))
 
 def build_board(*rows: tuple[bytes, int, int]) -> tuple[BoardRow, ...]:
     return rank_board(BoardRow(0, account, "", score, 1, time, bytes(32), bytes(65)) for account, score, time in rows)
+
+
+def test_late_place_does_not_count_the_model_among_the_entrants():
+    late = LatePlace(place=2, entrants=3, is_over=True, has_ranking=True)
+    assert str(late) == "it would have had place 2, as a further entry beside 2 entrants"
+    entered = LatePlace(place=2, entrants=3, is_over=True, has_ranking=True, tied_place=1)
+    assert str(entered) == "it has the same score as the entry in place 1 of 2"
 
 
 def test_equal_scores_share_a_place_and_the_earliest_comes_first():

@@ -104,7 +104,7 @@ def _write_code(code: re.Match[str], calls: Mapping[str, str]) -> str:
     if code["command"] not in calls:
         raise _NoEquivalentError
     if code["command"] == "project init" and "--after" in code["arguments"]:  # every kind of creation has it
-        return "`after=…`"
+        return f"`{', '.join(arguments)}`"
     call, words = calls[code["command"]], code["arguments"].split("--")[0].split()
     if words and words[0].isdecimal():  # it may be another project than the caller's
         call = call.replace("project.", f"account.project({words[0]}).")

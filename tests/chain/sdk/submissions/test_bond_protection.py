@@ -157,6 +157,14 @@ async def test_after_training_only_a_model_that_would_lose_its_bond_is_stopped(n
     assert "beats the current champion" in notebook.output
 
 
+async def test_own_win_is_not_announced_as_a_rivals(notebook):
+    await notebook.submit(FAIR, force=True)
+    await notebook.market.certify(IMPROVED)
+    await notebook.submit(BEST, force=True)
+    assert "your own submission 1" in notebook.output
+    assert "since you started" not in notebook.output
+
+
 async def test_old_weights_are_checked_on_a_machine_that_has_seen_only_the_new_champion(notebook):
     await notebook.add_rival()
     notebook.lose_machine()

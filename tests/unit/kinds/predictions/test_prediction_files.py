@@ -219,6 +219,10 @@ async def test_two_one_hot_columns_are_classes(tmp_path):
     assert found == pytest.approx(metrics.log_loss(BINARY, CHANCES), abs=1e-6)
 
 
+def test_f1_of_tags_has_the_name_that_scikit_learn_gives_it(tmp_path):
+    assert build(tmp_path, make_solution(a=BINARY, b=BINARY[::-1]), metric="f1").measure.name == "macro F1"
+
+
 @pytest.mark.parametrize(("metric", "name"), [("log-loss", "mean log loss"), ("accuracy", "subset accuracy")])
 def test_mean_over_tags_has_its_own_name_and_a_warning(tmp_path, metric, name):
     draft = build(tmp_path, make_solution(a=BINARY, b=BINARY[::-1]), metric=metric)

@@ -10,8 +10,7 @@ import pytest
 import zarathustra
 from zarathustra.core.formatting.python_advice import COMPETITION_CALLS, KEYWORDS, SWITCHES, to_python
 from zarathustra.sdk.api.connection import run_sync
-from zarathustra.sdk.submissions.retrying import build_warning, log_notice
-from zarathustra.telemetry.user_warnings import print_warnings
+from zarathustra.telemetry.user_warnings import print_warnings, warn_user
 
 OWNERS = {"account": zarathustra.Zarathustra, "project": zarathustra.ProjectHandle, "": zarathustra}
 
@@ -65,12 +64,12 @@ def test_unknown_metric_names_the_argument_and_a_way_out(tmp_path):
 
 def test_warning_of_a_python_call_is_reworded():
     async def warn() -> None:
-        log_notice(build_warning("Run `zarathustra project close 1`."))
+        warn_user("Run `zarathustra project close 1`.")
 
     printed = []
     with print_warnings(printed.append):
         run_sync(warn())
-    assert printed == ["Warning: Run `account.project(1).close()`."]
+    assert printed == ["Run `account.project(1).close()`."]
 
 
 @pytest.mark.parametrize("is_in_worker", [False, True], ids=["on the event loop", "in a worker thread"])

@@ -112,13 +112,25 @@ async def test_other_content_is_refused_and_not_kept(server, tmp_path, content):
     assert not any(path.stat().st_size for path in (tmp_path / "training").glob(f"{FILES[0].sha256}*"))
 
 
-async def test_loopback_is_refused_unless_the_network_is_for_local_development(server):
-    with_own_nodes = replace(PUBLIC, rpc_urls=LOCAL.rpc_urls, ipfs_api_url="http://127.0.0.1:5001")
-    for network in (PUBLIC, with_own_nodes, replace(PUBLIC, is_private=True)):
+async def test_private_address_is_refused_unless_the_network_is_private_or_local(server):
+    for network in (PUBLIC, replace(PUBLIC, rpc_urls=LOCAL.rpc_urls, ipfs_api_url="http://127.0.0.1:5001")):
         with pytest.raises(Invalid, match="not a public address"):
             await pull(server, network)
     assert server.requests == []
-    assert (await pull(server, LOCAL))[0] == CONTENTS
+    assert (await pull(server, replace(PUBLIC, is_private=True)))[0] == CONTENTS
+
+
+async def test_redirect_to_another_server_on_loopback_is_refused_on_a_private_network(server):
+    async with serve_folder(server.folder) as other:
+
+        async def redirect(request, _content):
+            return web.Response(status=302, headers={"Location": f"{other.url}/{request.match_info['name']}"})
+
+        server.intercept = redirect
+        with pytest.raises(Invalid, match="not a public address"):
+            await pull(server, replace(PUBLIC, is_private=True))
+        assert other.requests == []
+        assert (await pull(server, LOCAL))[0] == CONTENTS
 
 
 async def test_rows_that_exceed_the_disk_are_refused_before_any_is_fetched(server, tmp_path):

@@ -14,7 +14,6 @@ from yarl import URL
 
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
-from zarathustra.core.ssrf import PRIVATE_NETWORKS
 from zarathustra.files.user_files import translate_write_error, write_file
 from zarathustra.formats.hosted_rows import LINK, MAX_INDEX_BYTES, HostedFile, HostedRows, Index, parse_index
 from zarathustra.formats.metadata import WEB_SCHEMES, Metadata
@@ -22,7 +21,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.hosted_requests import Body, HostClient, open_host_client, reject_web_page
 from zarathustra.sdk.projects.hosted_retries import MIN_BYTES, RetryPolicy, Throttled
 from zarathustra.system.cache_folder import find_cache_folder
-from zarathustra.system.http_client import RETRY_BACKOFF, AddressGuard
+from zarathustra.system.http_client import RETRY_BACKOFF
 
 STALL_SECONDS: Final = 60.0
 INDEX_SECONDS: Final = 300.0  # its size is not declared, so the minimum speed alone would allow hours
@@ -165,9 +164,7 @@ async def open_hosted_folder(metadata: Metadata, network: Network) -> AsyncItera
         url = URL()
     if declared is None or url.scheme not in WEB_SCHEMES or not url.host:
         raise Invalid(Reason.UNAVAILABLE, f'the project\'s metadata has no valid link "{LINK}"')
-    # Unlike `network.private_ranges`, this excludes loopback, where a host could reach the user's own programs.
-    guard = AddressGuard(network.allows_local_gateways, PRIVATE_NETWORKS if network.is_private else ())
-    async with open_host_client(guard, STALL_SECONDS) as client:
+    async with open_host_client(network, STALL_SECONDS) as client:
         yield HostedFolder(client, url, declared, RetryPolicy(RETRY_BACKOFF, STALL_SECONDS))
 
 

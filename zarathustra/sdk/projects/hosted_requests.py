@@ -16,7 +16,9 @@ from yarl import URL
 from zarathustra.chain.nodes.answers import parse_retry_after
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
+from zarathustra.core.ssrf import PRIVATE_NETWORKS
 from zarathustra.formats.metadata import WEB_SCHEMES
+from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.hosted_retries import MIN_BYTES, Throttled
 from zarathustra.store.endpoints import is_loopback
 from zarathustra.system.http_client import TRANSIENT_STATUSES, AddressGuard, HttpClient, HttpError, Timeouts
@@ -61,7 +63,8 @@ class _RangeFailedError(Exception):
 class HostClient:
     """Sends each request directly, or through the proxy that the environment names for its URL."""
 
-    direct: HttpClient
+    linked: HttpClient  # for the server that the project's link names
+    redirected: HttpClient  # for any other
     proxied: HttpClient  # it has no guard, because the user has chosen the proxy, which is usually private
     guard: AddressGuard
     stall_seconds: float
@@ -113,7 +116,8 @@ class HostClient:
         for _redirect in range(MAX_REDIRECTS + 1):
             proxy = await self._choose_proxy(location, url)
             details = {"url": url, "proxy": proxy.url} if proxy else {"url": url}
-            client = self.proxied if proxy else self.direct
+            direct = self.linked if location.origin() == url.origin() else self.redirected
+            client = self.proxied if proxy else direct
             try:
                 async with client.stream("GET", location, headers=headers, proxy=proxy) as response:
                     if response.status not in REDIRECTS:
@@ -146,13 +150,17 @@ class HostClient:
 
 
 @asynccontextmanager
-async def open_host_client(guard: AddressGuard, stall_seconds: float) -> AsyncIterator[HostClient]:
+async def open_host_client(network: Network, stall_seconds: float) -> AsyncIterator[HostClient]:
+    # A private network's server resolves its own name to loopback. A redirect must not lead to other programs there.
+    link_guard = AddressGuard(network.allows_local_gateways, network.private_ranges)
+    guard = AddressGuard(network.allows_local_gateways, PRIVATE_NETWORKS if network.is_private else ())
     timeouts, tls = Timeouts(stall=stall_seconds), build_user_context(warn_user)
     async with (  # some servers compress, although we ask them not to
-        HttpClient(timeouts, guard=guard, tls=tls, decompresses=True) as direct,
+        HttpClient(timeouts, guard=link_guard, tls=tls, decompresses=True) as linked,
+        HttpClient(timeouts, guard=guard, tls=tls, decompresses=True) as redirected,
         HttpClient(timeouts, guard=None, tls=tls, decompresses=True) as proxied,
     ):
-        yield HostClient(direct, proxied, guard, stall_seconds, getproxies_environment())
+        yield HostClient(linked, redirected, proxied, guard, stall_seconds, getproxies_environment())
 
 
 def reject_web_page(beginning: bytes, url: URL) -> None:

@@ -77,7 +77,9 @@ function tokenize(text) {
 
 /** @param {string} text */
 function listTerms(text) {
-  return tokenize(text).map(toTerm).filter((term) => term !== null);
+  return tokenize(text)
+    .map(toTerm)
+    .filter((term) => term !== null);
 }
 
 /** Headings are repeated in the only field. In a field of their own, common words would seem rare. */

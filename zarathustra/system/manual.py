@@ -19,9 +19,9 @@ UNKNOWN_WEBSITE: Final = "<your network's website>"
 
 def link_pages(text: str, *, website: str = "") -> str:
     """Replace each citation in a text with the page's address, on `website` if the caller knows it. Anchors stay."""
-    return CITATION.sub(
-        lambda cited: website + build_page_path(cited["page"]) if website else _locate_page(cited), text
-    )
+    if website:
+        return CITATION.sub(lambda citation: website + build_page_path(citation["page"]), text)
+    return CITATION.sub(_locate_page, text)
 
 
 def remember_website(website: str) -> None:

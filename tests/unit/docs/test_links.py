@@ -37,6 +37,7 @@ OTHER_PAGE = re.compile(
     rf"(?<![\w/.-])(?:(?:{'|'.join(FOLDERS)})/(?:[\w-]+/)*README|SECURITY|CHANGELOG|CONTRIBUTING)\.md\b(?:#[\w-]+)?"
 )
 SHIPPED = ("zarathustra/", "services/", "deploy/", "devnet/", "contracts/src/", "examples/square/", "compose.yaml")
+WITH_EXAMPLES = ("tests/unit/docs/test_links.py", "tests/unit/tools/test_manual.py")
 RELEASED_PAGES = ROOT / "tests" / "golden" / "released_pages.txt"
 
 
@@ -55,11 +56,11 @@ def list_files() -> list[str]:
 
 
 def read_tracked(pattern: str) -> Iterator[tuple[str, str]]:
-    """Yield the name and text of each matching file, except this one, whose examples are broken on purpose."""
+    """Yield the name and text of each matching file, except the tests whose pages are made up."""
     names = [name for name in list_files() if fnmatch(name, pattern)]
     assert names
     for name in names:
-        if (path := ROOT / name).is_file() and not path.samefile(__file__):
+        if (path := ROOT / name).is_file() and name not in WITH_EXAMPLES:
             yield name, path.read_text(encoding="utf-8", errors="replace")
 
 

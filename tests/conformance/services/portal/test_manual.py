@@ -1,5 +1,6 @@
 """Tests of the routes that serve the manual."""
 
+import shutil
 from base64 import b64encode
 from collections.abc import AsyncIterator
 from hashlib import sha256
@@ -9,10 +10,14 @@ from zipfile import ZipFile
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
+from playwright.async_api import expect
 from yarl import URL
 
 from services.portal.api.responses import build_middlewares
 from services.portal.manual import HIDDEN_WEBSITE_LINK, Manual
+from tests.kit.portal.browser import DEADLINE_MS, list_errors, open_tab
+from tools.manual.__main__ import ARCHIVE, update_manual
+from tools.manual.programs import hold_lock
 from tools.paths import ROOT
 
 HEADER = (ROOT / "tools/manual/theme/partials/header.html").read_text()
@@ -63,3 +68,21 @@ async def test_manual_can_be_built_while_the_portal_runs(client: TestClient, tmp
     assert (response.status, "make docs" in await response.text()) == (404, True)
     (tmp_path / "later.zip").rename(tmp_path / "manual.zip")
     assert (await client.get("/docs/")).status == 200
+
+
+async def test_browser_searches_and_draws_diagrams_without_another_server(client: TestClient, tmp_path: Path) -> None:
+    with hold_lock():
+        update_manual()
+        shutil.copy(ARCHIVE, tmp_path / "manual.zip")
+    website = str(client.make_url("/"))
+    requested: list[str] = []
+    async with open_tab() as tab:
+        tab.on("request", lambda request: requested.append(request.url))
+        await tab.goto(f"{website}docs/source/index.html")
+        await expect(tab.locator("div.mermaid")).to_be_visible(timeout=DEADLINE_MS)  # it replaces a <pre>
+        await tab.get_by_label("Search the manual").fill("upgrading my operator")
+        await tab.keyboard.press("Enter")
+        await tab.locator("#search-results a").first.click()
+        await tab.wait_for_url("**/guides/maintenance.html#upgrade-an-operator")
+        assert await list_errors(tab) == []
+    assert [url for url in requested if not url.startswith(website)] == []

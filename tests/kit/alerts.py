@@ -138,14 +138,20 @@ HISTORIES: Mapping[str, History] = {
         {'zarathustra_performer_failures_total{instance="a", reason="unavailable"}': "0+1x90"},
         {'zarathustra_performer_failures_total{instance="a", reason="low_fee"}': "0+9x90"},
     ),
-    "DutyFails maintain": History({f'{KEEPER}"no_funds"}}': "0+1x90"}, {f'{KEEPER}"no_effect"}}': "0+1x90"}),
+    "DutyFails maintain": History(
+        {f'{KEEPER}"no_funds"}}': "0+1x90"},
+        {f'{KEEPER}"no_effect"}}': "0+1x90", f'{KEEPER}"gas_price"}}': "0+1x90"},
+    ),
     "GasExceedsFee": count("zarathustra_performer_fee_warnings_total", JOB),
     "SlashPending": count(
         "zarathustra_performer_keeper_pending_slashes", 'call="slashBacking"', many="1x90", few="0x80 1x10"
     ),
     "DutyFails post": History(
         {'zarathustra_aggregator_posts_total{instance="a", ending="no_funds"}': "0x80 1x10"},
-        {'zarathustra_aggregator_posts_total{instance="a", ending="posted"}': "0+1x90"},
+        {
+            'zarathustra_aggregator_posts_total{instance="a", ending="posted"}': "0+1x90",
+            'zarathustra_aggregator_posts_total{instance="a", ending="gas_price"}': "0x80 1x10",
+        },
     ),
     "TasksStall attempts": count("zarathustra_aggregator_stalls_total"),
     "OperatorsConflict": count("zarathustra_aggregator_conflicts_total", 'job="zarathustra"'),

@@ -85,6 +85,7 @@ groups:
           runbook: docs/guides/runbooks.md#gasexceedsfee
           runbook_url: "{{ with $externalLabels.runbooks }}{{ . }}#gasexceedsfee{{ end }}"
       - alert: DutyFails
+        # GasAboveCap reports the reason `gas_price`, once it has lasted.
         expr: >-
           label_replace(sum by (namespace, instance, reason) (sum_over_time(sum without () (
           last_over_time(zarathustra_validator_abstentions_total[1m])
@@ -101,16 +102,17 @@ groups:
           "duty", "propose", "", "")
           or label_replace(sum by (namespace, instance, reason)
           (sum_over_time(sum without () (
-          last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1m])
-          - last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1h] offset 1m) >= 0
-          or last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1m])
+          last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|gas_price|no_effect"}[1m])
+          - last_over_time(
+          zarathustra_performer_keeper_failures_total{reason!~"gas_cap|gas_price|no_effect"}[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|gas_price|no_effect"}[1m])
           )[1h:1m])) > 5,
           "duty", "maintain", "", "")
           or label_replace(sum by (namespace, instance, reason) (label_replace(
           sum_over_time(sum without () (
-          last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[1m])
-          - last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[1h] offset 1m) >= 0
-          or last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed"}[1m])
+          last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed|gas_price"}[1m])
+          - last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed|gas_price"}[1h] offset 1m) >= 0
+          or last_over_time(zarathustra_aggregator_posts_total{ending!~"posted|not_needed|gas_price"}[1m])
           )[30m:1m]),
           "reason", "$1", "ending", "(.+)")) > 0, "duty", "post", "", "")
         for: 1m

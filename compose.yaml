@@ -51,7 +51,11 @@ services:
       - --guest=/var/lib/zarathustra/guest
 
   # With --profile monitoring
-  prometheus: {<<: *quiet, extends: {<<: *shared, service: prometheus}}
+  prometheus:
+    <<: *quiet
+    extends: {<<: *shared, service: prometheus}
+    environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-http://127.0.0.1:9107/docs/guides/runbooks.html}"} # the portal's
+  alert-sender: {<<: *quiet, extends: {<<: *shared, service: alert-sender}}
   grafana: {<<: *quiet, extends: {<<: *shared, service: grafana}}
 
 networks:
@@ -71,3 +75,4 @@ volumes:
   store-3:
   uploads:
   prometheus:
+  silences:

@@ -96,13 +96,18 @@ def _is_pinned_geth(program: Path) -> bool:
 
 
 def install_promtool(folder: Path) -> Path:
-    """Unpack Debian's package of Prometheus. It is not installed: that would start a service."""
-    if not (program := folder / "debian" / "usr" / "bin" / "promtool").exists():
-        run("apt-get", "download", "prometheus", directory=folder)
-        (package,) = folder.glob("prometheus_*.deb")
-        run("dpkg-deb", "--extract", str(package), str(folder / "debian"))
-        package.unlink()
-    return program
+    """Unpack Debian's package of Prometheus, and return the path of promtool."""
+    return unpack_debian_package("prometheus", "promtool", folder)
+
+
+def unpack_debian_package(package: str, program: str, folder: Path) -> Path:
+    """Unpack a package into `folder`/debian, and return its program. Installing it would start a service."""
+    if not (path := folder / "debian" / "usr" / "bin" / program).exists():
+        run("apt-get", "download", package, directory=folder)
+        (archive,) = folder.glob(f"{package}_*.deb")
+        run("dpkg-deb", "--extract", str(archive), str(folder / "debian"))
+        archive.unlink()
+    return path
 
 
 def install_kubernetes(folder: Path) -> Path:

@@ -80,7 +80,9 @@ services:
     depends_on: *founded
     environment: {<<: *gateways, PUBLIC_URL: "${URL}/relayer"}
 
-  prometheus: {networks: [operator-scoring]}
+  prometheus:
+    environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-${URL}/docs/guides/runbooks.html}"}
+    networks: [operator-scoring]
 
   mirror: {profiles: [unused]} # the website shares the operator's broker and store
 

@@ -165,13 +165,28 @@ services:
     image: prom/prometheus:v3.9.1
     restart: unless-stopped
     logging: *logs
-    environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-}"}
+    environment: {RUNBOOKS_URL: "${RUNBOOKS_URL:-https://${DOMAIN}/docs/guides/runbooks.html}"}
     networks: [default, web, scoring]
     ports: ["${PROMETHEUS_PORT:-127.0.0.1:9091}:9090"]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro,z
       - ./alerts.yaml:/etc/prometheus/alerts.yaml:ro,z
       - prometheus:/prometheus
+
+  alert-sender: # Alertmanager. The name `alertmanager` stays free for a service that you may have added.
+    profiles: [monitoring]
+    image: prom/alertmanager:v0.28.1
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    tmpfs: [/tmp]
+    restart: unless-stopped
+    logging: *logs
+    entrypoint: [sh, /etc/alertmanager/start.sh]
+    command: [--storage.path=/alertmanager]
+    environment: {ALERT_WEBHOOK_URL: "${ALERT_WEBHOOK_URL:-}"}
+    networks: [default] # it has no logins, so it publishes no port, and no evaluator can reach it
+    volumes: ["./alertmanager.sh:/etc/alertmanager/start.sh:ro,z", "silences:/alertmanager"]
 
 networks:
   default: # the broker and the store have no logins, so the proxy and the relayer stay out
@@ -181,6 +196,7 @@ networks:
 volumes:
   certificates:
   prometheus:
+  silences:
   portal:
   mirror:
   store:

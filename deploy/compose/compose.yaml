@@ -3,7 +3,7 @@
 #   site        its own Kafka broker, content store and gateway; leave it out on a shared Kafka cluster
 #   tls         a proxy with a certificate for GATEWAY_DOMAIN, in front of that gateway
 #   relayer     a relayer, which lets people enter competitions for free (docs/guides/relayer.md)
-#   monitoring  Prometheus and Grafana
+#   monitoring  Prometheus, Grafana, and Alertmanager, which sends alerts to ALERT_WEBHOOK_URL
 #   torch       builds the 4 GB image for the engines `cpu` and `cuda`; select it with EVALUATOR_IMAGE
 #   demo        a whole test network. Prefer compose.yaml at the repository's root, which runs these services as a
 #               separate project: here, `down --volumes` can also delete your slashing-protection database.
@@ -171,7 +171,10 @@ x-operator: &operator
     topics: {condition: service_completed_successfully, required: false} # with the profile `site`
   volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z"] # z: lets containers read it under SELinux
 
+x-no-webhook: &no-webhook {ALERT_WEBHOOK_URL: ""} # the env file has this secret, which is for `alert-sender`
+
 x-operator-settings: &operator-settings
+  <<: *no-webhook
   HTTP_LISTEN: "0.0.0.0:9100"
   NODE_API_LISTEN: "0.0.0.0:9110"
   DEPLOYMENT_FILE: /run/zarathustra/deployment.json
@@ -415,6 +418,7 @@ services:
     command: [services.gateway]
     networks: [default, web]
     environment:
+      <<: *no-webhook
       HTTP_LISTEN: "0.0.0.0:9100"
       PUBLIC_LISTEN: "0.0.0.0:9108"
       DEPLOYMENT_FILE: /run/zarathustra/deployment.json
@@ -482,6 +486,21 @@ services:
       - ../k8s/charts/zarathustra/monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro,z
       - prometheus:/prometheus
 
+  alert-sender: # Alertmanager. The name `alertmanager` stays free for a service that you may have added.
+    profiles: [monitoring]
+    image: prom/alertmanager:v0.28.1
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    tmpfs: [/tmp]
+    restart: unless-stopped
+    logging: *logs
+    entrypoint: [sh, /etc/alertmanager/start.sh]
+    command: [--storage.path=/alertmanager]
+    environment: {ALERT_WEBHOOK_URL: "${ALERT_WEBHOOK_URL:-}"}
+    networks: [default] # it has no logins, so it publishes no port, and no evaluator can reach it
+    volumes: ["./alertmanager.sh:/etc/alertmanager/start.sh:ro,z", "silences:/alertmanager"]
+
   grafana:
     profiles: [monitoring]
     image: grafana/grafana:12.3.1
@@ -517,3 +536,4 @@ volumes:
   table:
   certificates:
   prometheus:
+  silences:

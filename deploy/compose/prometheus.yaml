@@ -4,8 +4,8 @@ global:
   evaluation_interval: 15s
   external_labels: {runbooks: "${RUNBOOKS_URL}"} # for the alerts' links
 rule_files: [alerts.yaml]
-alerting: # sent to your own container named `alertmanager`
-  alertmanagers: [{dns_sd_configs: [{names: [alertmanager], type: A, port: 9093}]}]
+alerting: # `alert-sender` is our Alertmanager, and `alertmanager` is one that you may add
+  alertmanagers: [{dns_sd_configs: [{names: [alert-sender, alertmanager], type: A, port: 9093}]}]
 scrape_configs:
   - job_name: zarathustra
     dns_sd_configs:

@@ -42,7 +42,7 @@ def start_docker(node: Node) -> None:
 def list_stand_ins() -> dict[str, str]:
     """Return the image that each stage of stand_ins/Dockerfile replaces."""
     repositories = {"anvil": "foundry-rs/foundry", "kafka": "apache/kafka", "kubo": "ipfs/kubo"}
-    repositories |= {"prometheus": "prom/prometheus", "caddy": "caddy"}
+    repositories |= {"prometheus": "prom/prometheus", "alertmanager": "prom/alertmanager", "caddy": "caddy"}
     images = {target: _find_image(name, "deploy/compose/compose.yaml") for target, name in repositories.items()}
     return {**images, "geth": _find_image("ethereum/client-go", "deploy/docker/Dockerfile"), "pause": PAUSE_IMAGE}
 
@@ -74,4 +74,6 @@ def _collect_programs() -> Path:
     for program in (anvil, PROGRAMS / "ipfs", PROGRAMS / "prometheus", PROGRAMS / "caddy"):
         shutil.copy2(program, context)
     shutil.copy2(real_parts.install_geth(real_parts.FOLDER), context)
+    alertmanager = "prometheus-alertmanager"  # conda-forge has no such package
+    real_parts.unpack_debian_package(alertmanager, alertmanager, context)
     return context

@@ -25,6 +25,12 @@ KEYS=./keys
 
 # with the profile `tls`, the domain name for which Compose runs that proxy itself
 #GATEWAY_DOMAIN=
+
+# with the profile `monitoring`, the webhook that receives alerts: Slack's, Discord's, or one for Alertmanager's JSON
+#ALERT_WEBHOOK_URL=
+
+# the page that alerts link to: your network's website, followed by /docs/guides/runbooks.html
+#RUNBOOKS_URL=
 """
 
 

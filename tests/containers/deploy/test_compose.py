@@ -1,6 +1,7 @@
 """Tests of `docker compose up --build` in the repository root, with real containers."""
 
 import json
+import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -65,6 +66,18 @@ def test_restarted_demo_resumes_and_its_printed_steps_pay_the_user(tmp_path: Pat
     assert "IMPROVED" in follow_steps(output, tmp_path).split()
     compose("exec", "indexer", "python", "-m", *AUDIT)
     wait_until_empty(lambda: list_empty_panels(PROMETHEUS_URL), deadline_s=120)
+
+
+@pytest.mark.usefixtures("first_output")
+def test_prometheus_finds_alertmanager() -> None:
+    compose("up", "--detach", "prometheus", "alert-sender")
+    wait_until_empty(lambda: "Listening on" not in compose("logs", "alert-sender"))
+
+    def read_alertmanagers() -> bytes:
+        with urllib.request.urlopen(f"{PROMETHEUS_URL}/api/v1/alertmanagers") as response:  # noqa: S310  # on loopback
+            return response.read()
+
+    wait_until_empty(lambda: b":9093" not in read_alertmanagers())
 
 
 @pytest.mark.usefixtures("first_output")

@@ -64,6 +64,7 @@ def test_every_container_variable_is_a_known_setting() -> None:
     assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known | {
         "TMPDIR",
         "SERVICE_URLS",
+        "ALERT_WEBHOOK_URL",  # only to blank it
     }
 
 
@@ -213,6 +214,23 @@ def test_all_brokers_have_the_idle_settings_that_are_measured_on_the_devnet() ->
     assert all(f" {name}={value}\n" in chart for name, value in measured.items())
 
 
+@pytest.mark.parametrize("containers", [CONTAINERS, WEBSITE])
+def test_only_alertmanager_gets_the_webhook_and_no_evaluator_reaches_it(containers: dict[str, Any]) -> None:
+    setting, sender = "ALERT_WEBHOOK_URL", containers["alert-sender"]
+    assert [name for name, one in containers.items() if "${" + setting in str(one)] == ["alert-sender"]
+    for container in containers.values():
+        if "ENV_FILE" in str(container.get("env_file")):
+            assert container["environment"][setting] == ""
+    assert sender["networks"] == ["default"]
+    assert "ports" not in sender
+
+
+def test_prometheus_alerts_our_alertmanager_and_one_that_was_added_under_an_earlier_release() -> None:
+    (alerting,) = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())["alerting"]["alertmanagers"]
+    assert alerting["dns_sd_configs"][0]["names"] == ["alert-sender", "alertmanager"]
+    assert "alertmanager" not in CONTAINERS | WEBSITE  # Compose would merge the two services
+
+
 def test_prometheus_scrapes_every_service() -> None:
     configuration = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())
     (names,) = (job["dns_sd_configs"][0]["names"] for job in configuration["scrape_configs"])
@@ -235,7 +253,7 @@ def test_website_publishes_only_its_proxy_and_shows_its_key_only_to_the_relayer(
     assert [name for name, one in WEBSITE.items() if "./relayer:" in str(one.get("volumes"))] == ["relayer"]
 
 
-@pytest.mark.parametrize("container", ["proxy", "broker"])
+@pytest.mark.parametrize("container", ["proxy", "broker", "alert-sender"])
 def test_website_and_operators_use_the_same_third_party_images(container: str) -> None:
     assert WEBSITE[container]["image"] == CONTAINERS[container]["image"]
 

@@ -2,6 +2,7 @@
 
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 
 from zarathustra.sdk.operators.compose import Compose
@@ -32,3 +33,13 @@ def test_project_survives_new_settings_and_a_rotated_key(tmp_path: Path) -> None
 def test_operator_of_an_earlier_release_stays_in_the_default_project(tmp_path: Path) -> None:
     (tmp_path / "deployment.json").touch()
     assert install(tmp_path, "11") == set()
+
+
+def test_webhook_turns_monitoring_on_and_alerts_link_to_the_website(tmp_path: Path) -> None:
+    install(tmp_path, "11")
+    compose = Compose(KeyFolder(tmp_path), "image", "1", "gateway.example.org", website="https://ml.example.org")
+    lines = compose.format_file(replace(SETTINGS, plain={"ALERT_WEBHOOK_URL": "https://example.org/a"})).splitlines()
+
+    assert "COMPOSE_PROFILES='operator,site,tls,monitoring'" in lines
+    assert "RUNBOOKS_URL='https://ml.example.org/docs/guides/runbooks.html'" in lines
+    assert "COMPOSE_PROFILES='operator,site,tls'" in compose.format_file(SETTINGS).splitlines()

@@ -8,7 +8,7 @@ import pytest
 
 from tools.paths import ROOT
 
-INSTALL = "-qq install --yes --no-install-recommends nginx postgresql prometheus"
+INSTALL = "-qq install --yes --no-install-recommends nginx postgresql prometheus prometheus-alertmanager"
 GATE = ["make test", "make prepare", "make test-rest"]
 
 

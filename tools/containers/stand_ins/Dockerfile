@@ -35,3 +35,11 @@ RUN install -d -o 65534 /prometheus
 USER 65534
 ENTRYPOINT ["prometheus"]
 CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]
+
+FROM ${BASE} AS alertmanager
+COPY debian/usr/bin/prometheus-alertmanager /usr/local/bin/alertmanager
+COPY debian/usr/bin/amtool /usr/local/bin/
+COPY debian/usr/share/prometheus /usr/share/prometheus
+RUN install -d -o 65534 /alertmanager
+USER 65534
+ENTRYPOINT ["alertmanager"]

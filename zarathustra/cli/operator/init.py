@@ -39,6 +39,7 @@ from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import PREFIX, Secret, load_settings
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.network.published import find_website
 from zarathustra.sdk.operators.compose import ENV_FILE, Compose
 from zarathustra.sdk.operators.joining import (
     Costs,
@@ -368,7 +369,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
     steps.add("its keystore", f"{account.key_file} (back it up)")
     (repository, tag), namespace = options["image"], options["namespace"]
     platform = (
-        Compose(keys, repository, tag, options["domain"])
+        Compose(keys, repository, tag, options["domain"], website=find_website(network.network))
         if is_compose
         else Kubernetes(keys, repository, tag, namespace)
     )

@@ -30,7 +30,7 @@ from zarathustra.sdk.operators.compose import MOUNT, SITE_ADDRESSES, find_uid, f
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore, read_address
-from zarathustra.system.atomic_files import replace_file, sync_folder
+from zarathustra.system.atomic_files import PRIVATE, replace_file, sync_folder
 
 CHAIN_URL: Final = "http://chain:9100"  # inside the Compose project
 TEMPLATES: Final = {
@@ -176,7 +176,7 @@ class PrivateFolder(WebsiteFolder):
         self._write(str(self.parameters_file.relative_to(self.path)), tomli_w.dumps(parameters))
         create_keys(self.operator.path)
         self.create_data_folders()
-        self._write(".env", format_variables(self._list_compose_variables(image)))
+        self._write(".env", format_variables(self._list_compose_variables(image)), mode=PRIVATE)
         hours = compute_scoring_hours(parse_parameters(parameters))
         self._write_settings(
             chain={},

@@ -194,7 +194,7 @@ podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 
 monitoring: # for the Prometheus operator, and a Grafana that looks for ConfigMaps
   serviceMonitor: {enabled: false, interval: 30s, labels: {}}
-  prometheusRule: {enabled: false, labels: {}, runbooksUrl: ""} # where your team reads docs/guides/runbooks.md
+  prometheusRule: {enabled: false, labels: {}, runbooksUrl: ""} # https://WEBSITE/docs/guides/runbooks.html
   dashboards: {enabled: false, labels: {grafana_dashboard: "1"}}
 
 # ---- a whole network, for tests: its chain, Kafka, contracts and keys are worth nothing

@@ -156,7 +156,7 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
     await network.release(contest)
     await verify_best_claim(contest)
     await until(is_paid)
-    assert f"The prize is credited to {WALLET}" in await run("ada", "submission resume")
+    assert f"a prize of 500 USDC, which has been paid out to {WALLET}" in await run("ada", "submission resume")
     await run("visitor", "project export 1 hub --hugging-face")
     await run("visitor", "project predict hub waves.csv")
     author = re.search(r"account created (0x\w+)", entered)[1]

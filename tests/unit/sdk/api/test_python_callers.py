@@ -72,6 +72,15 @@ def test_warning_of_a_python_call_is_reworded():
     assert printed == ["Run `account.project(1).close()`."]
 
 
+@pytest.fixture
+def ctrl_c():
+    """Make SIGINT raise KeyboardInterrupt, even if the tests run as a background job, which ignores it."""
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, previous)
+
+
+@pytest.mark.usefixtures("ctrl_c")
 @pytest.mark.parametrize("is_in_worker", [False, True], ids=["on the event loop", "in a worker thread"])
 def test_ctrl_c_stops_a_computation_that_never_awaits(is_in_worker):
     gave_up, finished = threading.Event(), []

@@ -4,7 +4,7 @@
     python -m benchmarks.operator_site competition                      # 20 minutes
 
 The services run as real processes with their default polling, on twelve-second blocks, behind a provider whose nodes
-lag. Tasks come one at a time. The large one is an adapter of distilgpt2, which plain torch scores too. A single
+lag. Tasks come one at a time. The large one is an adapter of distilgpt2, which transformers scores too. A single
 operator proposes and posts every task. Several share one evaluator service, whose CPU time counts in full for a site.
 """
 
@@ -59,7 +59,6 @@ IDLE_SECONDS: Final = QUIET_BLOCKS * BLOCK_SECONDS  # one cycle of the periodic 
 DAY: Final = 86_400
 MIB: Final = 1 << 20
 SITE: Final = ("performer", "validator", "aggregator", "gateway")  # an operator's services that read the chain
-LARGE_MODEL: Final = "distilbert/distilgpt2"
 TUNED: Final = (
     *("POLL_SECONDS", "POLL_INTERVAL_MS", "SWEEP_SECONDS", "RETRY_DELAY_MS"),
     *("KEEPER_SWEEP_BLOCKS", "TAKEOVER_BLOCKS", "COLLECT_BLOCKS"),
@@ -97,7 +96,7 @@ async def measure(directory: Path, phases: Sequence[str], operators: int, tasks:
             async with report_phase("idle", bench):
                 await asyncio.sleep(IDLE_SECONDS)
     if "large" in phases:
-        print(f"\ntorch scores two large models in {measure_torch(large_project):.1f} CPU seconds")
+        print(f"\ntransformers scores two large models in {measure_torch(large_project):.1f} CPU seconds")
 
 
 @asynccontextmanager
@@ -132,11 +131,11 @@ def create_large_project(folder: Path) -> None:
     from benchmarks.models import pretrained
 
     os.environ.update(models.prepare_hub())
-    pretrained.measure_creation(folder, LARGE_MODEL, pretrained.MODELS[LARGE_MODEL])
+    pretrained.measure_creation(folder, pretrained.TASK, pretrained.DISTILGPT2)
 
 
 def measure_torch(folder: Path) -> float:
-    """Return the CPU seconds in which torch scores two loaded models of the large project, on one thread."""
+    """Return the CPU seconds in which transformers scores two loaded models of the large project, on one thread."""
     import torch
 
     from benchmarks.models import pretrained
@@ -144,8 +143,8 @@ def measure_torch(folder: Path) -> float:
     os.environ.update(HF_HOME=str(models.HOME))
     sys.path.insert(0, str(models.PACKAGES))
     torch.set_num_threads(1)
-    score = pretrained.prepare_peer(folder, load_project(folder).artefacts)
-    return score() + score()
+    time_round = pretrained.prepare_peer(folder, pretrained.TASK, pretrained.DISTILGPT2)
+    return (time_round() + time_round()) * load_project(folder).terms.rounds
 
 
 async def publish_projects(owner: Client, folders: Mapping[str, Path]) -> dict[str, ProjectId]:

@@ -44,10 +44,9 @@ class Model(NamedTuple):
 
 
 EXAMPLE: Final = ROOT / "examples" / "smollm2"
-MODELS: Final = (
-    Model("distilbert/distilgpt2", "float16", 7),
-    Model("HuggingFaceTB/SmolLM2-135M-Instruct", "bfloat16", 12),
-)
+TASK: Final = EXAMPLE / "task.py"
+DISTILGPT2: Final = Model("distilbert/distilgpt2", "float16", 7)
+SMOLLM2: Final = Model("HuggingFaceTB/SmolLM2-135M-Instruct", "bfloat16", 12)
 WITH_REWARD: Final = """
 PROMPTS = 8
 
@@ -65,10 +64,10 @@ def main(root: Path) -> None:
     os.environ.update(models.prepare_hub(), OMP_NUM_THREADS="1")
     sys.path.insert(0, str(models.PACKAGES))
     torch.set_num_threads(1)
-    for model in MODELS:
+    for model in (DISTILGPT2, SMOLLM2):
         for kind, addition in KINDS.items():
             folder, task = root / f"{model.name.partition('/')[2]}-{kind}", root / f"{kind}.py"
-            task.write_text((EXAMPLE / "task.py").read_text() + addition)
+            task.write_text(TASK.read_text() + addition)
             measure(folder, task, model)
 
 

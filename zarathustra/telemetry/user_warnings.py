@@ -37,7 +37,7 @@ def shorten_python_warnings() -> Iterator[None]:
     def format_warning(message: Warning | str, *_place: object, **_source: object) -> str:
         return f"warning: {message}\n"
 
-    original, warnings.formatwarning = warnings.formatwarning, format_warning  # type: ignore[assignment]
+    original, warnings.formatwarning = warnings.formatwarning, format_warning
     try:
         yield
     finally:

@@ -39,6 +39,8 @@ SAME_DATA: Final = "every seed gives the same test data, so a model that memoriz
 SAME_INPUTS: Final = (
     "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`."
 )
+SAME_ROUNDS: Final = "Every round has the same score: make sure that the test data come from `rng`."
+NEEDS_POSITIVE_SCORE: Final = "A winner needs a score above 0. If yours is a negated loss, lower min_gain."
 SOLVES_NOTHING: Final = (
     "Your baseline seems to solve nothing, so these checks cannot show that a better model would get a better score. "
     "Train it a little before you publish. Otherwise, the first and easiest steps also earn much of the reward."
@@ -90,7 +92,7 @@ async def _check_seeding(score: Score, job: ScoringJob, runs: Sequence[ModelRun]
     inputs, losses = set(), set()
     for seed in SEEDS:
         if (found := await inspect_round(score, replace(job, seed=seed))) is None:
-            return ["Every round has the same score: make sure that the test data come from `rng`."] if is_constant else []
+            return [SAME_ROUNDS] if is_constant else []
         inputs.add(found.inputs)
         losses.add(found.losses)
         if len(inputs) > 1:
@@ -175,7 +177,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         bounds.append(_compute_perfect_gain(run, best, spec, terms))
         if bounds[-1] >= terms.min_gain:
             is_doubtful = measure.best is None and 0 <= -baseline < terms.min_gain
-            return ["A winner needs a score above 0. If yours is a negated loss, lower min_gain."] if is_doubtful else []
+            return [NEEDS_POSITIVE_SCORE] if is_doubtful else []
     fix = "Use more samples or rounds, a smaller loss range, or a harder problem"
     if spec.has_own_module:
         fix = "Create the project again from these weights with a goal, which can pay for gains at any scale"

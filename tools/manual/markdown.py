@@ -7,14 +7,13 @@ LIST_MARKER: Final = re.compile(r"(?:[-*]|\d{1,2}\.) +")
 FENCE: Final = re.compile(r"`{3,}")
 TABLE_ROW: Final = re.compile(r"^\|.*", re.MULTILINE)
 CODE: Final = re.compile(r"`[^`]+`")
-DIAGRAM: Final = "```mermaid\n"
-# A wide diagram scrolls sideways, because it would be illegible if it shrank to the page's width.
-FULL_SIZE: Final = '%%{init: {"flowchart": {"useMaxWidth": false}}}%%\n'
+WIDE_DIAGRAM: Final = "```mermaid\nflowchart LR\n"
+TALL_DIAGRAM: Final = "```mermaid\nflowchart TB\n"  # the site's column is narrow, and has no button to zoom in
 
 
 def adapt_markdown(text: str) -> str:
     text = TABLE_ROW.sub(lambda row: CODE.sub(_unescape_pipes, row[0]), text)
-    return _indent_lists(text).replace(DIAGRAM, DIAGRAM + FULL_SIZE)
+    return _indent_lists(text).replace(WIDE_DIAGRAM, TALL_DIAGRAM)
 
 
 def _unescape_pipes(code: re.Match[str]) -> str:

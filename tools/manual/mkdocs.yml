@@ -9,7 +9,7 @@ theme:
   font: false # no page may load anything from another server
   logo: assets/icon.svg
   favicon: assets/icon.svg
-  features: [content.code.copy, navigation.footer, navigation.indexes, navigation.prune, navigation.tabs]
+  features: [content.code.copy, navigation.footer, navigation.prune, navigation.tabs]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default}
     - {media: "(prefers-color-scheme: dark)", scheme: slate}

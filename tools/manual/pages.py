@@ -45,6 +45,8 @@ class Page:
 
     @property
     def title(self) -> str:
+        if self.source == "README.md":
+            return "Overview"  # its heading is only the product's name
         heading = TITLE.search(self.content.decode())
         return heading[1].replace("`", "") if heading else self.source
 

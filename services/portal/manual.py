@@ -37,9 +37,7 @@ CONTENT_TYPES: Final = {
 }
 INLINE_SCRIPT: Final = re.compile(rb"<script>(.*?)</script>", re.DOTALL)
 HIDDEN_WEBSITE_LINK: Final = b'<a class="manual-website" href="/" hidden>'  # see tools/manual/theme
-NOT_BUILT: Final = (
-    "this server has not built the manual yet: run `make docs` in its clone, and reload this page"
-)
+NOT_BUILT: Final = "this server has not built the manual yet: run `make docs` in its clone, and reload this page"
 NO_PAGE: Final = f"the manual has no such page. Its contents are at {HOME}"
 
 

@@ -16,9 +16,9 @@ from zarathustra.formats.measures import Measure, format_number
 from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
 from zarathustra.sdk.competitions.host.closing import describe_cancel_period
 from zarathustra.sdk.competitions.prizes import add_baseline
-from zarathustra.sdk.competitions.winners import NOT_PAID, Winner
 from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe_progress, name_state
 from zarathustra.sdk.projects.prize_and_bond import build_prize
+from zarathustra.sdk.projects.winners import NOT_PAID, Winner
 
 NO_VALUE: Final = "-"
 GUARANTEE_CAVEAT: Final = "The host knows the test rows, and could win with an entry of its own."

@@ -36,7 +36,6 @@ from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.rewards import Ledger
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata import FORUM_LINK
-from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pacing import OncePerBlock
@@ -50,6 +49,7 @@ from zarathustra.sdk.projects.listing import (
     name_phase,
     name_state,
 )
+from zarathustra.sdk.projects.winners import find_winner
 
 if TYPE_CHECKING:
     from zarathustra.formats.measures import Measure

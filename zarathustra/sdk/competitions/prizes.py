@@ -8,11 +8,11 @@ from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.metadata import Metadata
-from zarathustra.sdk.competitions.winners import NOT_PAID, Winner, find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_baseline_test_score, fetch_metadata
 from zarathustra.sdk.projects.prize_and_bond import build_prize
 from zarathustra.sdk.projects.scoring import fetch_measure
+from zarathustra.sdk.projects.winners import NOT_PAID, Winner, find_winner
 from zarathustra.starter_kit.prize import Prize
 
 

@@ -23,9 +23,9 @@ from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, Projec
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.accounts.rewards import Reward, fetch_reward
-from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import Entry, fetch_entry
+from zarathustra.sdk.projects.winners import find_winner
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
 
 WIDENING: Final = 8  # the factor by which the search for a commit grows

@@ -20,10 +20,10 @@ from zarathustra.relaying.responses import Baseline, EntryState, History, Histor
 from zarathustra.sdk.competitions.entrant.relayer_views import HELD
 from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
 from zarathustra.sdk.competitions.score_values import to_value
-from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
 from zarathustra.sdk.projects.scoring import fetch_measure
+from zarathustra.sdk.projects.winners import find_winner
 
 MAX_COMPETITIONS: Final = 20  # the latest of each relayer, which could name any number
 NOT_STORED: Final = (

@@ -35,10 +35,10 @@ from zarathustra.sdk.accounts.amounts import name_token
 from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.leaderboards import describe_placement
-from zarathustra.sdk.competitions.winners import find_winner
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
+from zarathustra.sdk.projects.winners import find_winner
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 

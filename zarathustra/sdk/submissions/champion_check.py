@@ -33,6 +33,11 @@ PREDICTIONS: Final = {
     Outcome.IMPROVED: "your model beats the current champion",
     Outcome.NOT_IMPROVED: "your model will probably miss, which costs at most the fee",
 }
+LIKELY_WIN: Final = 0.9
+UNSURE_WIN: Final = (
+    "Your gain is close to the test's noise, so the model wins on only about {chance:.0%} of the operators' seeds. "
+    "A miss costs at most the fee."
+)
 
 TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
 
@@ -132,6 +137,9 @@ class ChampionCheck:
             return replace(situation, dry_run=NoScore.FAILED), error.message
         for warning in check_cap_loss(trial):
             self.notify(build_warning(warning))
+        chance = trial.promotion_chance
+        if trial.outcome is Outcome.IMPROVED and chance is not None and chance < LIKELY_WIN:
+            self.notify(build_warning(UNSURE_WIN.format(chance=chance)))
         if OTHER_FROZEN_WEIGHTS in trial.warnings:
             self.notify(build_warning(OTHER_FROZEN_WEIGHTS))
         return replace(situation, dry_run=trial.outcome, cap_loss=trial.cap_loss), ""

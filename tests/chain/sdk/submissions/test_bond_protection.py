@@ -155,6 +155,14 @@ async def test_after_training_only_a_model_that_would_lose_its_bond_is_stopped(n
     assert await notebook.count_bonds() == 0
     await notebook.submit(BEST)
     assert "beats the current champion" in notebook.output
+    assert "close to the test's noise" not in notebook.output
+
+
+async def test_lucky_dry_run_is_reported_with_its_chance(notebook, monkeypatch):
+    monkeypatch.setattr(dry_runs, "_forecast", lambda *_: (0.55, 0.0))
+    generate_data(notebook.folder, 8)
+    await notebook.submit(BEST)
+    assert "wins on only about 55% of the operators' seeds" in notebook.output
 
 
 async def test_own_win_is_not_announced_as_a_rivals(notebook):

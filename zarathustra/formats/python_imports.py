@@ -60,13 +60,13 @@ _REMEDIES: Final = {
     "time": "remove it, because a score must not depend on the clock",
     **dict.fromkeys(
         ("datetime", "calendar"),
-        "to compute with dates, pass a goal and `packages=[]`. A score must not depend on the clock",
+        "to compute with dates, pass a goal and `packages=[]` (--packages ''). A score must not depend on the clock",
     ),
     **dict.fromkeys(("os", "sys", "io", "pathlib", "pickle"), "operators run this file without access to any other"),
 }
 _DEFAULT_REMEDY: Final = (
     "use NumPy or SciPy instead, or copy the code that you need into this file. With a goal, `packages=[]` "
-    "publishes the pure-Python libraries that it needs, and `packages=['name']` your own modules too"
+    "(--packages '') publishes the pure-Python libraries that it needs, and `packages=['name']` your own modules too"
 )
 
 

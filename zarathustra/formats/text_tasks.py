@@ -8,3 +8,9 @@ TEXT_TEST: Final = "TEXT_TEST"  # the evaluator's global name for its settings; 
 
 def has_text_tasks(evaluator: bytes) -> bool:
     return re.search(rb"(?m)^%b = _TextTest\(" % TEXT_TEST.encode(), evaluator) is not None
+
+
+def find_max_new_tokens(evaluator: bytes) -> int | None:
+    """Return the length of a text project's longest completion, or None for any other evaluator."""
+    found = re.search(rb"(?m)^%b = _TextTest\(.*\bmax_new_tokens=([0-9]{1,6})," % TEXT_TEST.encode(), evaluator)
+    return int(found[1]) if found else None

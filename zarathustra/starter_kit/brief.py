@@ -316,6 +316,7 @@ class Brief:
     counted_labels: Sequence[int] = ()  # the only classes or tags that the metric counts, if it has such a list
     cap: str = field(default="", kw_only=True)  # the sentence on the cap of all rewards, if the project has one
     chain_id: int = field(default=0, kw_only=True)
+    training_advice: str = field(default="", kw_only=True)  # for an environment or text tasks
     inputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)  # the shapes for one row
     outputs: Mapping[str, Sequence[int]] = field(default_factory=dict, kw_only=True)
     leaderboard_rows: int = field(default=0, kw_only=True)
@@ -490,7 +491,7 @@ def _write_payouts(prize: Prize) -> str:
 def _write_submission(brief: Brief) -> dict[str, str]:
     folder = MODULE_FOLDER if brief.has_own_module else OPEN_FOLDER if brief.ceilings else FIXED_FOLDER
     steps = STEPS.format(
-        folder=folder.format(model=MODEL),
+        folder=brief.training_advice + folder.format(model=MODEL),
         project_id=brief.project_id,
         model=MODEL,
         bond=brief.bond,

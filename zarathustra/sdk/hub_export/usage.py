@@ -18,6 +18,12 @@ CALL_WARNING: Final = (
     "inputs, use that, because it may normalize them. The owner can also have chosen another method than `forward`."
 )
 
+TEXT_NOTE: Final = (
+    " The score is that of greedy generation: call `model.generate` with `do_sample=False` and "
+    "`max_new_tokens={max_new_tokens}`, and use the base model's tokenizer. **Write your prompts exactly as "
+    "`tasks(rng, n)` in `evaluator.py` does**, and add no chat template. Nobody has checked that file either."
+)
+
 SB3_CODE: Final = """\
 from safetensors.torch import load_file
 

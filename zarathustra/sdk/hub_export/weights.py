@@ -28,9 +28,10 @@ from zarathustra.formats.module_state import ATTRIBUTE, CALL_NOTE, BatchType, St
 from zarathustra.formats.parameters import iter_fixed_state, parse_model, parse_trained
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import read_metadata
+from zarathustra.formats.text_tasks import find_max_new_tokens
 from zarathustra.sdk.hub_export import usage
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, PREPROCESSING, PYTHON_EVALUATOR
 from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.telemetry.user_warnings import warn_user
 
@@ -67,7 +68,10 @@ def convert_champion(artefacts: Artefacts) -> ModelFiles:
         model = _convert_module(artefacts, saved)
     if source := artefacts.attachments.get(MODEL_SOURCE):
         model = replace(model, files={**model.files, MODEL_SOURCE: source}, note=model.note + usage.SOURCE_NOTE)
-    if artefacts.base and CALL_NOTE in read_metadata(artefacts.base):
+    if max_new_tokens := find_max_new_tokens(artefacts.evaluator):
+        note = model.note + usage.TEXT_NOTE.format(max_new_tokens=max_new_tokens)
+        model = replace(model, files={**model.files, PYTHON_EVALUATOR: artefacts.evaluator}, note=note)
+    elif artefacts.base and CALL_NOTE in read_metadata(artefacts.base):
         model = replace(model, note=model.note + usage.CALL_WARNING)
     if attributes := {tensor: values for tensor, values in state.items() if tensor not in saved}:
         model = _add_attributes(model, attributes)

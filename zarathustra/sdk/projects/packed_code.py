@@ -28,12 +28,11 @@ their import path.
 
 {{libraries}}
 """
-ENVIRONMENT_SECTION: Final = """
-## The environment
-
+ENVIRONMENT_ADVICE: Final = """\
 The test is a Gymnasium environment, which `make_env()` in `evaluator.py` builds. Calling that yourself runs the owner's
 code outside the sandbox. If the owner used Stable-Baselines3, the first lines of `model.py` show how to construct the
 model. Load the champion with `zarathustra.load_champion(model, ".")`, call `learn`, and pass the model to `submit`.
+
 """
 OWN_FILES: Final = (
     f"The owner's own files are in `{OWNERS_FOLDER}`. Once you trust them, add that folder to the end of `sys.path`."
@@ -102,8 +101,8 @@ def check_pulled_code(packages: Packages) -> list[str]:
 
 
 def describe_environment(evaluator: bytes) -> str:
-    """Return the brief's section on an evaluator that `env=` has written, or else ""."""
-    return ENVIRONMENT_SECTION if b"\nENVIRONMENT = " in evaluator and b"make_env" in evaluator else ""
+    """Return the brief's advice for an evaluator that `env=` has written, or else ""."""
+    return ENVIRONMENT_ADVICE if b"\nENVIRONMENT = " in evaluator and b"make_env" in evaluator else ""
 
 
 def write_brief_section(packages: Packages) -> str:

@@ -30,7 +30,7 @@ from zarathustra.sdk.text import runtime, sizing
 from zarathustra.sdk.text.generation_settings import check_decoding, find_stop_tokens
 from zarathustra.sdk.text.runtime import _Task, _TextTest, _Tokenizer
 from zarathustra.sdk.text.tokenizer import require_same_tokens, tabulate
-from zarathustra.sdk.text.verifier import validate_reward
+from zarathustra.sdk.text.verifier import find_reward, validate_reward
 
 SAMPLED_TASKS: Final = 1000
 TRACED_PROMPTS: Final = 5  # in the rounds that show how the model is called
@@ -99,7 +99,7 @@ async def create_text_project(
 
     options = replace(
         options,
-        metric=options.metric or ("accuracy" if test.reward is None else "reward"),
+        metric=options.metric or ("accuracy" if test.reward is None else "score"),
         higher_is_better=True,
         best=1 if options.best is None else options.best,
         call=select_logits,
@@ -152,7 +152,7 @@ def _try_tasks(
     names: Mapping[str, Any], rng: np.random.Generator, model: Any, task: TextTask, tables: Mapping[str, Any]
 ) -> tuple[_TextTest, int | None, list[str]]:
     """Return the test of the owner's file, still without a size, the file's PROMPTS, and warnings."""
-    rows, tokenizer, reward = _sample_rows(names, rng), _Tokenizer(tables), names.get("reward")
+    rows, tokenizer, reward = _sample_rows(names, rng), _Tokenizer(tables), find_reward(names)
     require_same_tokens(tokenizer, task.tokenizer, rows)
     tasks = [
         _Task(row, tokenizer.start + tokenizer.encode(row["prompt"]), tokenizer.encode(row["answer"])) for row in rows
@@ -180,13 +180,23 @@ def _sample_rows(names: Mapping[str, Any], rng: np.random.Generator) -> list[dic
         raise Invalid(Reason.BAD_EVALUATOR, "with `tokenizer`, the file must define a function tasks(rng, n)")
     rows = list(names["tasks"](rng, SAMPLED_TASKS))
     for row in rows or [None]:
-        has_texts = isinstance(row, Mapping) and all(isinstance(row.get(key), str) for key in ("prompt", "answer"))
-        if not has_texts or not row["prompt"]:
-            why = (
-                "tasks(rng, n) must return dicts with the strings 'prompt' and 'answer', and write a chat template out"
-            )
+        if problem := _find_problem(row):
+            why = f"tasks(rng, n) must return dicts with the strings 'prompt' and 'answer', but {problem}"
             raise Invalid(Reason.BAD_EVALUATOR, f"{why}; found {repr(row)[:80]}")
     return rows
+
+
+def _find_problem(row: object) -> str:
+    if not isinstance(row, Mapping):
+        return "a row is no dict"
+    for key in ("prompt", "answer"):
+        if key not in row:
+            return f"a row has no {key!r}"
+        if isinstance(row[key], list):
+            return f"{key!r} is a list: write a chat's messages out as the text of its template"
+        if not isinstance(row[key], str):
+            return f"{key!r} has the type {type(row[key]).__name__}"
+    return "" if row["prompt"] else "a prompt is empty"
 
 
 def _check(tasks: Sequence[_Task], tokenizer: _Tokenizer) -> list[str]:

@@ -1,8 +1,9 @@
 """Tries the owner's reward function on the reference answers, and on texts that show whether it executes them."""
 
+import inspect
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import cache
@@ -20,13 +21,28 @@ EXECUTES_TEXT: Final = (
     "`reward` executes the model's text, for example with `eval` or SymPy's `parse_expr`, so a model could write "
     "its own score. Parse the text instead, as `float` and `json.loads` do"
 )
+ARGUMENTS: Final = "`reward` gets keywords with lists, and each completion is a string, not a chat's messages"
 _events: ContextVar[list[str] | None] = ContextVar("events", default=None)
+
+
+def find_reward(names: Mapping[str, Any]) -> Any:
+    """Return the file's function `reward`, or None. Raises Invalid if a function of another name looks like it."""
+    if "reward" in names:
+        return names["reward"]
+    for name, value in names.items():
+        if inspect.isfunction(value) and "completions" in inspect.signature(value).parameters:
+            why = f"{name} takes `completions`, but operators call only a function named reward"
+            raise Invalid(Reason.BAD_EVALUATOR, f"{why}: rename it, or remove it to test exact answers")
+    return None
 
 
 def validate_reward(test: _TextTest, tasks: Sequence[_Task]) -> None:
     """Raise Invalid unless the references earn a reward of up to 1, and no text is executed. That is no proof."""
     tasks = tasks[:TRIED_TASKS]
-    rewards = [float(test.call_reward(task.row, task.row["answer"], task.answer) or 0) for task in tasks]
+    try:
+        rewards = [float(test.call_reward(task.row, task.row["answer"], task.answer) or 0) for task in tasks]
+    except TypeError as error:
+        raise TypeError(f"{error}. {ARGUMENTS}").with_traceback(error.__traceback__) from error
     if not any(reward > 0 for reward in rewards):
         raise Invalid(Reason.BAD_EVALUATOR, "`reward` gives nothing for your own answers, so no model could earn more")
     for task in tasks:

@@ -85,12 +85,11 @@ COLLAPSED_CHAMPION: Final = (
     "\n**The champion has collapsed in later tests.** To start from a better model, pull with `--champion {index}`.\n"
 )
 UNUSABLE_FOLDER: Final = f"\n**The folder of `save_pretrained` does not hold this whole model.** {SUBMIT_MODULE}.\n"
-TEXT_TASKS: Final = """
-## Text tasks
-
+TEXT_ADVICE: Final = """\
 Operators score the answers that the model writes with greedy decoding. `zarathustra.generate_tasks(".", 2000)` returns
 fresh rows of text from the sandbox, for TRL's `SFTTrainer`. If `evaluator.py` has a function `reward`, you can give it
 to `GRPOTrainer`. **That runs the owner's code with all your rights, so read the file first.**
+
 """
 ANY_PATH: Final = re.compile("(.+)")
 IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
@@ -169,7 +168,8 @@ async def _pull_files(
         additions.append(CHOSEN_CHAMPION.format(index=index))
     if review.has_collapsed:
         additions.append(COLLAPSED_CHAMPION.format(index=review.fallback))
-    additions.append(_describe_test(artefacts.evaluator, packages))
+    if packages:
+        additions.append(write_brief_section(packages))
     if BRIEF in contents:
         contents[BRIEF] += "".join(additions).encode()
     written = update_folder(folder, record, contents) if is_update else _write_new_folder(folder, contents)
@@ -181,10 +181,8 @@ async def _pull_files(
     return spec, written
 
 
-def _describe_test(evaluator: bytes, packages: Packages | None) -> str:
-    """Return the brief's sections on packed code, an environment, and text tasks."""
-    packed = write_brief_section(packages) + describe_environment(evaluator) if packages else ""
-    return packed + TEXT_TASKS if has_text_tasks(evaluator) else packed
+def _advise_training(evaluator: bytes) -> str:
+    return TEXT_ADVICE if has_text_tasks(evaluator) else describe_environment(evaluator)
 
 
 def _warn_of_hidden_code(contents: Mapping[str, bytes], packages: Packages | None, notify: Notify) -> None:
@@ -234,6 +232,7 @@ async def build_starter_kit(
         is_private=reader.network.is_private,
         chain_id=reader.deployment.chain_id,
         has_own_module=spec.has_own_module,
+        training_advice=_advise_training(spec.get_file("evaluator")),
         inputs={item.id: item.shape for item in spec.architecture.inputs},
         outputs=dict(zip(spec.architecture.outputs, spec.architecture.output_shapes, strict=True)),
         block_seconds=block_seconds,

@@ -14,6 +14,7 @@ from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.continuous.trial import get_round_key
 from zarathustra.sdk.evaluation.text_samples import sample_completions
+from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.folders import PUBLIC_DATA, load_project
 from zarathustra.sdk.text.runtime import _Tokenizer
@@ -102,6 +103,12 @@ def test_contributor_gets_rows_of_text_and_sees_completions(kit, project, model,
     assert all(sample.completion == kit.generate(model, tokenizer, sample.prompt, NEW_TOKENS) for sample in samples)
 
 
+def test_export_says_how_to_generate(project):
+    exported = convert_champion(load_artefacts(project[0] / "project"))
+    assert f"`do_sample=False` and `max_new_tokens={NEW_TOKENS}`" in exported.note
+    assert TASKS.strip().encode() in exported.files["evaluator.py"]
+
+
 @pytest.mark.parametrize("splits_digits", [False, True])
 def test_tokenizer_equals_the_library_on_random_texts(kit, splits_digits):
     tokenizer, choose = kit.build_tokenizer(splits_digits=splits_digits), random.Random(0).choices
@@ -123,6 +130,7 @@ def test_tokenizer_equals_the_library_on_random_texts(kit, splits_digits):
         ("[text == answer[0] or eval(compile(ast.parse(text), '', 'exec')) for text in completions]", "executes"),
         ("[0.0 for text in completions]", "gives nothing for your own answers"),
         ("[2.0 * (text == answer[0]) for text in completions]", "returned 2: scale"),
+        ("[text[0]['content'] for text in completions]", "line 11: TypeError.*each completion is a string"),
         ("[1 / 0]", "task.py, line 11: ZeroDivisionError"),
     ],
 )
@@ -135,7 +143,7 @@ def test_unsuitable_reward_is_refused(tmp_path, model, tokenizer, reward, messag
 def test_reward_may_parse_the_text_and_fail_on_a_wrong_one(tmp_path, model, tokenizer):
     reward = "[eval('1') * (text == answer[0] or json.loads(text) / 0) for text in completions]"
     source = f"{TASKS}import json\ndef reward(completions, answer, **_):\n    return {reward}\n"
-    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's reward of 0\.[3-6]"):
+    with pytest.raises(zarathustra.Invalid, match=r"goal of 0\.01 is no better than your module's score of 0\.[3-6]"):
         create(tmp_path, model, tokenizer, source, goal=0.01)
 
 
@@ -147,7 +155,11 @@ def test_mistakes_are_named(kit, tmp_path, model, tokenizer):
         ((model, tokenizer, TASKS), {"max_new_tokens": None}, "needs `max_new_tokens`"),
         ((model, kit.build_tokenizer(normalizer="Lowercase"), TASKS), {}, "the tokenizer normalizes text"),
         ((model, "gpt2", TASKS), {}, "not a str"),
-        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'answer': 1}]"), {}, "the strings 'prompt'"),
+        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'answer': 1}]"), {}, "has the type int"),
+        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': 'a', 'completion': 'b'}]"), {}, "has no 'answer'"),
+        ((model, tokenizer, "def tasks(rng, n): return [{'prompt': [{}], 'answer': 'b'}]"), {}, "of its template"),
+        ((model, tokenizer, TASKS + REWARD.replace("reward", "reward_func")), {}, "reward_func takes `completions`"),
+        ((model, tokenizer, f"import datetime{TASKS}"), {}, r"to compute with dates.*packages=\[\]"),
         ((endless, tokenizer, TASKS), {}, "`generate` stops at None"),
         ((model.transformer, tokenizer, TASKS), {}, "needs a causal language model"),
     ):

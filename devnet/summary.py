@@ -20,14 +20,13 @@ from devnet.running.progress import Progress
 from zarathustra.core.competition import Stage
 from zarathustra.core.events import SubmissionRevealed, SubmissionSettled
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.system.manual import link_pages
 
 MIB = 1024 * 1024
 STORIES = {0: "the owner's baseline", 1: "trained", 2: "worse; its first performer lied", 3: "a copy of 1"}
 NEXT_STEPS = """
 What to try next
   zarathustra devnet up   keep a network and its website running (make devnet)
-  the tutorial            publish your own module, improve it, and get paid: docs/tutorial.md
+  docs/tutorial.md        publish your own module, improve it, and get paid
   examples/               start from a PDE solver, a controller or an LLM"""
 
 
@@ -54,7 +53,7 @@ def print_closing(console: Console, outcomes: Outcomes, progress: Progress, devn
         say("Lying operators were outvoted. A copy and a false claim earned nothing.")
         say(f"All {len(outcomes.expectations)} checks passed.")
     say(f"Checks, gas and times: {path}")
-    say(link_pages(NEXT_STEPS) if outcomes.is_success else f"Logs: {devnet.directory / 'logs'}")
+    say(NEXT_STEPS if outcomes.is_success else f"Logs: {devnet.directory / 'logs'}")
 
 
 def _build_payment_table(outcomes: Outcomes) -> Table:

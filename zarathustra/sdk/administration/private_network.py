@@ -196,6 +196,7 @@ class PrivateFolder(WebsiteFolder):
             "RUNTIME_IMAGE": image,
             "ALLOWED_RANGES": "",
             "LARGE": "false",
+            "RUNBOOKS_URL": "",
             **list_ipv6_variables(chain_id),
             "PEER_NETWORKS": PRIVATE_RANGES,
             "CHAIN_ID": str(chain_id),

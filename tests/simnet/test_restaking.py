@@ -55,7 +55,8 @@ def restaked_stage(folder: Folder) -> Stage:
     request = folder.eigenlayer.w3.manager.request_blocking
     request("evm_setAutomine", [False])
     deployment = load_network_file(folder.path / "network.json").record.deployment
-    return Stage(folder.anvil, deployment, folder.operators, request("evm_snapshot", []))
+    snapshot, block = request("evm_snapshot", []), folder.eigenlayer.w3.eth.block_number
+    return Stage(folder.anvil, deployment, folder.operators, snapshot, block)
 
 
 @pytest.fixture

@@ -38,7 +38,7 @@ async def test_best_claim_gets_further_bonds_and_the_others_are_refunded_to_a_wa
 
         submission = open_api(tmp_path, "best").project(1).submission(2)
         await asyncio.to_thread(submission.extend, 6)
-        with pytest.raises(Invalid, match="use --add-bond"):
+        with pytest.raises(Invalid, match="use `add_bond=True`"):
             await asyncio.to_thread(submission.extend)
         await asyncio.to_thread(submission.extend, 6, add_bond=True)
         await run_command(tmp_path, "best", "submission", "extend", "1", "2", "--add-bond")

@@ -134,7 +134,7 @@ async def test_owner_offers_usdc_and_learns_that_the_win_may_be_luck(owner: Owne
     assert "licence Apache-2.0" in shown
     assert shown.endswith("# status outcome log loss gain 2 FINAL IMPROVED 0.4900 0.01000")
     assert "until block" not in shown
-    assert (await owner.run("list")).endswith("WON log loss 0.4900 5,000 USDC 1")
+    assert "WON log loss 0.4900 - 1 project 1: 2,918.8 USDC, won by 0x" in await owner.run("list")
     assert json.loads(await owner.run("show 1 --json"))["token"]["decimals"] == 6
     assert "closed project 1" in await owner.run("close 1")
 

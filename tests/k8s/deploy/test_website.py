@@ -69,7 +69,7 @@ def test_website_has_the_services_settings_and_routes_of_the_compose_file(object
         return re.findall(r"^\t+((?:@|handle|respond|uri|reverse_proxy).*?)(?: \{)?$", caddyfile, re.MULTILINE)
 
     services = yaml.safe_load((COMPOSE / "compose.website.yaml").read_text())["services"]
-    del services["prometheus"]  # a cluster has its own
+    del services["prometheus"], services["alert-sender"]  # a cluster has its own
     containers = {name.removeprefix("net-"): pod["containers"][0] for name, pod in list_pods(objects)}
     assert containers["proxy"]["image"] == services["proxy"]["image"]
     for name in services.keys() - {"proxy", "broker", "topics"}:

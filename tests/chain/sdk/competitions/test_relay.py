@@ -195,7 +195,7 @@ async def test_entries_are_ranked_without_a_current_relayer(contest, monkeypatch
     await contest.release()
     await contest.resume(2)
     late = await fetch_late_place(client.reader, 1, 0, baseline=0)
-    assert "place 2 of 2 so far, counting only claims" in str(late)
+    assert "place 2 so far, as a further entry beside 1 entrant, counting only claims" in str(late)
 
 
 async def test_leaderboard_names_team_members_and_a_false_baseline_fails_verification(contest):

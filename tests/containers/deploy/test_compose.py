@@ -1,5 +1,6 @@
 """Tests of `docker compose up --build` in the repository root, with real containers."""
 
+import asyncio
 import json
 import urllib.request
 from collections.abc import Iterator
@@ -7,7 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from devnet.contributor import collect_reward, open_account, publish_example, submit_model
+from devnet.running.ledger import fetch_events
 from tests.kit.containers.terminal import (
+    DEADLINE_S,
     IMAGE_REPOSITORY,
     IMAGE_TAG,
     follow_steps,
@@ -18,6 +22,10 @@ from tests.kit.containers.terminal import (
 )
 from tests.kit.containers.website import enter_through_the_website
 from tests.kit.paths import ROOT
+from zarathustra.core.events import RewardPaid
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.sdk.network.config import load_network
+from zarathustra.sdk.network.polling import wait_for_project_open
 
 PROMETHEUS_URL = "http://127.0.0.1:9090"
 JOBS = {"image", "founding", "contributor"}
@@ -84,6 +92,34 @@ def test_prometheus_finds_alertmanager() -> None:
 async def test_website_serves_the_network_file_and_takes_an_upload(tmp_path: Path) -> None:
     compose("cp", "contributor:/var/lib/zarathustra/guest", str(tmp_path))
     await enter_through_the_website(tmp_path / "guest", tmp_path / "host")
+
+
+@pytest.mark.usefixtures("first_output")
+async def test_killing_a_broker_and_an_aggregator_during_a_task_pays_once(tmp_path: Path) -> None:
+    victims = ("kafka", "aggregator-2")
+    compose("cp", "contributor:/var/lib/zarathustra/guest", str(tmp_path))
+    network = load_network(tmp_path / "guest" / "network.json")
+    async with (
+        asyncio.timeout(DEADLINE_S),
+        open_account(network, "test owner") as owner,
+        open_account(network, "test contributor") as contributor,
+    ):
+        project_id = await publish_example(owner, network)
+        await wait_for_project_open(owner.reader, project_id)
+        compose("pause", "demo-evaluator")  # keeps the task open until the kill
+        try:
+            index = await submit_model(contributor, project_id)
+            compose("kill", *victims)
+            submission = await contributor.reader.market.fetch_stored_submission(project_id, index)
+        finally:
+            compose("unpause", "demo-evaluator")
+        assert submission.status is SubmissionStatus.EVALUATING
+        compose("start", *victims)
+        await collect_reward(contributor, project_id, index)
+        wait_until_empty(list_unhealthy, deadline_s=300)
+        facts = [event.fact for event in await fetch_events(owner.reader.rpc, network.deployment)]
+    assert [fact.index for fact in facts if isinstance(fact, RewardPaid) and fact.project_id == project_id] == [index]
+    compose("exec", "indexer", "python", "-m", *AUDIT)
 
 
 def start_demo(*options: str) -> str:

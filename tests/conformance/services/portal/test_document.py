@@ -17,10 +17,17 @@ OPTIONS: Final = (
     *("--checks", "all", "--exclude-checks", "positive_data_acceptance"),
     *("--max-examples", "20", "--seed", "1", "--no-color"),
 )
+# This route tells uptime monitors with a 503 that the network cannot pay, and the test's network has no chain node.
+CONFIGURATION: Final = """
+[[operations]]
+include-path = "/v1/status"
+checks.not_a_server_error.expected-statuses = [200, "4xx", 503]
+"""
 
 
 @pytest.mark.slow
 async def test_responses_to_arbitrary_requests_match_the_openapi_document(tmp_path: Path) -> None:
+    (tmp_path / "schemathesis.toml").write_text(CONFIGURATION)
     market = MarketChain()
     market.mine(register(name_operator(0)), *publish(), *enter(1, 1, Outcome.IMPROVED, 700_000))
     async with open_site(tmp_path, market) as site:

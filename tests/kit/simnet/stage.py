@@ -87,13 +87,12 @@ class Stage:
     anvil: Anvil
     deployment: Deployment
     operators: tuple[Operator, ...]
-    snapshot: str = ""
-    snapshot_block: int = 0
+    snapshot: str
+    snapshot_block: int
 
     async def keep(self, rpc: Rpc) -> None:
         """Snapshot the chain, so that later runs start from its current state."""
-        self.snapshot = await rpc.call("evm_snapshot")
-        self.snapshot_block = int(await rpc.call("eth_blockNumber"), 16)
+        self.snapshot, self.snapshot_block = await take_snapshot(rpc)
 
     async def reset(self, rpc: Rpc) -> None:
         """Revert the chain to the snapshot."""
@@ -134,9 +133,12 @@ async def open_stage(directory: Path, *, operator_count: int = 3) -> AsyncIterat
         async with mine_pending(rpc, mine_block):  # so that the block count does not depend on the machine's speed
             deployment = await _deploy(rpc, anvil.chain_id, operator_count)
             await _register(rpc, deployment, operators)
-        stage = Stage(anvil, deployment, operators)
-        await stage.keep(rpc)
-        yield stage
+        yield Stage(anvil, deployment, operators, *await take_snapshot(rpc))
+
+
+async def take_snapshot(rpc: Rpc) -> tuple[str, int]:
+    """Snapshot the chain, and return the snapshot's id and block."""
+    return await rpc.call("evm_snapshot"), int(await rpc.call("eth_blockNumber"), 16)
 
 
 async def mine_block(rpc: Rpc) -> None:

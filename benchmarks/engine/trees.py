@@ -7,6 +7,7 @@ large categories. ONNX Runtime runs our export.
 The compiler lleaves is timed on LightGBM's regressors if it is installed (with llvmlite 0.43).
 """
 
+import os
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -16,6 +17,8 @@ from itertools import chain
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
+
+os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # read at import
 
 import numpy as np
 from catboost import CatBoost, CatBoostClassifier, CatBoostRegressor, Pool

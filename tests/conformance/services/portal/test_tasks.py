@@ -86,7 +86,8 @@ async def test_owner_sees_the_gains_and_their_cost(tmp_path: Path, width: int) -
         await arrive(tab, "Hosted projects")
         await tab.click("#history >> text=spent")
         await arrive(tab, "Nothing can be won now: the pool cannot pay one more reward.")
-        await wait_for_text(tab, "Weights of #1 0.7000 0.2 3 ETH 0.015 ETH")
+        record = {1440: "0.7000 0.2 3 ETH 0.015 ETH", 375: "0.7000 3 ETH"}  # a phone has room for score and reward only
+        await wait_for_text(tab, f"Weights of #1 {record[width]}")
         assert not await tab.is_visible("text=Enter a model")
 
 

@@ -120,7 +120,8 @@ async def test_successor_starts_from_a_very_good_champion_and_publish_names_its_
 
 
 @pytest.mark.usefixtures("run")
-@pytest.mark.parametrize("platform", ["win32", pytest.param("darwin", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("platform", ["win32", "darwin"])
 async def test_client_wheel_creates_checks_and_dry_runs_without_a_sandbox(tmp_path, platform, monkeypatch):
     monkeypatch.chdir(tmp_path)
     output = await run_portably(unpack_client(tmp_path / "client"), tmp_path, LAPTOP, platform=platform, has_torch=True)

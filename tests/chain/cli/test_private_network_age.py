@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 import pandas as pd
+import pytest
 from click.testing import CliRunner
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID
@@ -208,6 +209,7 @@ async def count_calls(folder, empty_blocks):
         return {name: count for name, count in lab.counts.items() if name not in earlier}
 
 
+@pytest.mark.slow
 async def test_year_of_empty_blocks_at_most_doubles_the_calls_of_any_command_or_start(tmp_path: Path) -> None:
     new, old = await count_calls(tmp_path / "new", 0), await count_calls(tmp_path / "old", YEAR_BLOCKS)
     sys.stdout.writelines(f"{new[name]:5} {old[name]:5}  {name}\n" for name in new)

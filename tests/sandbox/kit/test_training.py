@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.kit.paths import ROOT
+from tests.kit.sizes import slow_except
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
@@ -16,7 +17,7 @@ from zarathustra.kinds.scripts import build_training_files
 from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT
 
 
-@pytest.mark.parametrize("example", ["square", "adapter", "heating"])
+@pytest.mark.parametrize("example", slow_except(["square", "adapter", "heating"], "square"))
 def test_training_script_writes_parameters_that_fit_the_project(example: str, tmp_path: Path) -> None:
     source = ROOT / "examples" / example
     for path in source.iterdir():

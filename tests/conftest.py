@@ -21,7 +21,7 @@ TESTS = Path(__file__).parent
 
 # torch reads both variables at import. Busy-waiting threads would take the CPU from other checks.
 os.environ |= {"OMP_NUM_THREADS": "1", "OMP_WAIT_POLICY": "passive"}
-os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # or ONNX Runtime reports to its makers
+os.environ |= {"ORT_DISABLE_TELEMETRY": "1"}  # or ONNX Runtime reports to its makers
 # By default, the garbage collector scans the imported libraries again and again.
 gc.set_threshold(50_000, 20, 20)
 

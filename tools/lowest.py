@@ -16,7 +16,7 @@ FOLDER: Final = ROOT / ".cache" / "lowest"
 EXTRAS: Final = ("devnet", "keyring", "solvers", "torch", "tracing")  # they include all others
 TEST_LIBRARIES: Final = (
     *("pytest", "pytest-asyncio", "hypothesis", "jsonschema", "trustme"),
-    *("catboost", "onnxruntime", "openpyxl", "skl2onnx"),
+    *("catboost", "onnxruntime", "openpyxl", "polars", "skl2onnx"),
 )
 # The tests of the code that depends most on its libraries.
 TESTS: Final = (

@@ -314,7 +314,7 @@ def _convert_on_fitted_columns(
     columns = declare(names if count else labels or None)
     if count and count != len(columns.indices):
         why = f"the model takes {count} columns, but the project has {len(columns.indices)}"
-        raise Invalid(Reason.BAD_SHAPE, f"{why}. To use only some, fit it on a DataFrame with their names")
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. To use only some, fit it on a pandas DataFrame with their names")
     try:
         return converter.convert(model, columns.frame, columns), columns
     except ColumnMismatch as mismatch:

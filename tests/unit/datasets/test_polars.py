@@ -29,6 +29,10 @@ def test_frames_can_be_hosted_predicted_and_compared(tmp_path: Path) -> None:
     assert hosted.predictor.predict(frame[: len(ROWS)]).to_csv() == hosted.predictor.predict(ROWS).to_csv()
     rows = pl.read_parquet(hosted.folder / "train.parquet")
     model = Ridge().fit(x := rows.select("price", "units"), rows["y"])
+    if not hasattr(model, "feature_names_in_"):  # scikit-learn 1.6 takes a frame of Polars 2 for an array
+        with pytest.raises(Invalid, match="fit it on a pandas DataFrame"):
+            OpenFolder(hosted.folder).save(model, fitted_on=x)
+        model.fit(x.to_pandas(), rows["y"])
     OpenFolder(hosted.folder).save(model, fitted_on=x)
     with pytest.raises(Invalid, match="other values in 'units' than"):
         OpenFolder(hosted.folder).save(model, fitted_on=x.with_columns(pl.col("units").log1p()))

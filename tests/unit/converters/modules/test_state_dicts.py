@@ -30,6 +30,8 @@ def encode(name, model):
 def test_every_form_of_a_checkpoint_gives_the_same_weights(name, tmp_path):
     module, equivalent = MODULES[name]()[0], to_torch(*convert(name))
     state = module.state_dict()
+    if any(one.is_complex() for one in state.values()):
+        pytest.importorskip("safetensors", "0.7")  # earlier versions cannot write such a checkpoint
     torch.save(state, tmp_path / "plain.pt")
     wrapped = {f"module._orig_mod.{key}": one for key, one in state.items()}
     torch.save({"model": wrapped, "loss": torch.ones(()), "epoch": 3}, tmp_path / "nested.pt")

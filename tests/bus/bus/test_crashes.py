@@ -284,6 +284,7 @@ async def test_clients_raise_retry_when_the_broker_is_unreachable(tmp_path: Path
         await create(address, "", "t")
 
 
+@pytest.mark.slow
 async def test_broker_exits_when_its_parent_is_killed(tmp_path: Path) -> None:
     script = (
         "import asyncio, sys; from pathlib import Path; from devnet.parts.kafka import KafkaBroker\n"

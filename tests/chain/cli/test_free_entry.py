@@ -264,6 +264,7 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert len(load((await fetch_finished_round(contest.reader, 1)).artefacts.data)["x"]) == 1_200 + 200
 
 
+@pytest.mark.slow
 async def test_no_command_or_file_calls_predictions_a_model(network: Network) -> None:
     async def run(user: str, *commands: str, status: int = 0) -> None:
         for command in commands:

@@ -1,7 +1,7 @@
 """Runs the README's example, the tutorial, the guide to JSON projects and the entrant's pipeline, as written.
 
-Training and scoring the JSON project's model take a minute, so only the nightly run includes those steps.
-Otherwise an untrained model is submitted. Only the output in the contributor's guide is compared.
+The tutorial, and training and scoring the JSON project's model, take a minute each, so only the nightly run has them.
+The gate submits an untrained model. Only the output in the contributor's guide is compared.
 """
 
 import asyncio
@@ -160,6 +160,7 @@ def choose_project_as_contributor(capsys: pytest.CaptureFixture[str]) -> None:
         assert find_missing(shown, capsys.readouterr().out) == [], command
 
 
+@pytest.mark.slow  # the README's example takes the same path in the gate
 def test_tutorial_leads_from_the_owners_module_to_a_champion_in_the_same_class(network, capsys):
     asyncio.run(open_example_project(network))
     keep_key(Path("network/development-owner.json"), ACCOUNTS[OWNER])

@@ -27,6 +27,7 @@ def run_without_landlock(command, folder, **settings):
     )
 
 
+@pytest.mark.slow
 def test_project_with_a_python_evaluator_is_checked_with_one_notice(tmp_path):
     run_without_landlock("zarathustra.cli project init square --python", tmp_path).check_returncode()
     done = run_without_landlock("zarathustra.cli project check square", tmp_path)

@@ -187,6 +187,7 @@ LARGEST = architecture(
 )
 
 
+@pytest.mark.slow
 async def test_largest_live_activations_fit_in_worker_memory(scorer: Scorer) -> None:
     parsed = parse_architecture(LARGEST)
     assert parsed.live_elements > 1_000_000

@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from safetensors.numpy import load
 from sklearn.metrics import root_mean_squared_error
 
+from tests.kit.sizes import slow_except
 from tests.kit.table_competitions import TableCompetition, create
 from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
@@ -111,7 +112,7 @@ def test_unusable_weights_and_targets_are_rejected_with_the_cause(tmp_path: Path
         create(tmp_path, draw_visits(), **options)
 
 
-@pytest.mark.parametrize("metric", ["rmsle", "mape", "balanced-accuracy"])
+@pytest.mark.parametrize("metric", slow_except(["rmsle", "mape", "balanced-accuracy"], "rmsle"))
 async def test_baseline_and_script_train_for_the_metric(tmp_path: Path, metric: str) -> None:
     """On these skewed targets, a model that minimizes the squared error or the plain log loss misses the bound."""
     random = np.random.default_rng(0)

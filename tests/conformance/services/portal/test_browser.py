@@ -14,6 +14,7 @@ from tests.kit.portal.browser import list_errors, list_violations, open_tab, wai
 from tests.kit.portal.market import MarketChain, enter, find_task, name_operator, publish, register
 from tests.kit.portal.site import open_site
 from tests.kit.scoring.artefacts import SQUARE
+from tests.kit.sizes import slow_except
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
 from zarathustra.formats.architecture import parse_architecture
@@ -78,7 +79,7 @@ async def test_open_page_updates_live_when_its_data_changes(tmp_path: Path) -> N
         assert await list_errors(tab) == []
 
 
-@pytest.mark.parametrize("screen", SCREENS)
+@pytest.mark.parametrize("screen", slow_except(SCREENS, "narrow"))
 async def test_pages_fit_every_screen_size_and_are_accessible(tmp_path: Path, screen: str) -> None:
     """Screenshots are saved in the test's temporary folder for manual review."""
     async with open_site(tmp_path, build_chain()) as site, open_tab(**SCREENS[screen]) as tab:

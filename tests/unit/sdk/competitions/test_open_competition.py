@@ -116,6 +116,7 @@ async def test_unmodified_training_script_produces_a_scorable_model(draft: Draft
     assert NOISE < draft.measure.to_value(scores.challenger_score) < 1.6 * NOISE
 
 
+@pytest.mark.slow
 async def test_training_script_learns_the_interaction_of_two_features(tmp_path: Path) -> None:
     a, b = np.random.default_rng(0).uniform(-1, 1, (2, 2_000))
     table = save(pd.DataFrame({"a": a, "b": b, "price": a * b}), tmp_path)

@@ -8,6 +8,7 @@ import asyncio
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +20,6 @@ from zarathustra.bus.records import Header
 from zarathustra.bus.topics import group_name, group_topics
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.events import (
     ChainEvent,
     OperatorRegistered,
@@ -52,15 +52,23 @@ def main() -> int:
         help="Kafka's brokers; repeat it for each site, the indexer's first",
     )
     parser.add_argument("--deployment-file", type=Path, required=True)
+    parser.add_argument("--upgraded", action="store_true", help="the evaluators were upgraded while a task was open")
     arguments = parser.parse_args()
     first, *others = map(BusAccess, arguments.bootstrap_servers)
-    checks = asyncio.run(audit(arguments.rpc_url, first, arguments.deployment_file, others))
+    checks = asyncio.run(
+        audit(arguments.rpc_url, first, arguments.deployment_file, others, upgraded=arguments.upgraded)
+    )
     sys.stdout.writelines(f"{'ok' if is_met else 'FAILED'}: {text}\n" for text, is_met in checks.items())
     return 0 if all(checks.values()) else 1
 
 
 async def audit(
-    rpc_url: str, access: BusAccess, deployment_file: Path, other_sites: Sequence[BusAccess] = ()
+    rpc_url: str,
+    access: BusAccess,
+    deployment_file: Path,
+    other_sites: Sequence[BusAccess] = (),
+    *,
+    upgraded: bool = False,
 ) -> dict[str, bool]:
     """Compare the contract events with the Kafka records, and return whether each named check passes.
 
@@ -74,7 +82,7 @@ async def audit(
     for site in other_sites:
         records += await read_records(site, ())
         dead_letters += await count_dead_letters(site, events)
-    return check_history(events, records, dead_letters) | check_votes(events, records)
+    return check_history(events, records, dead_letters, upgraded=upgraded) | check_votes(events, records)
 
 
 async def read_records(access: BusAccess, events: Sequence[ChainEvent]) -> list[object]:
@@ -103,11 +111,14 @@ async def count_dead_letters(access: BusAccess, events: Sequence[ChainEvent]) ->
 
 
 def check_history(
-    events: Sequence[ChainEvent], records: Sequence[object], dead_letters: Mapping[str, int]
+    events: Sequence[ChainEvent], records: Sequence[object], dead_letters: Mapping[str, int], *, upgraded: bool = False
 ) -> dict[str, bool]:
     """Check that no submission or record was lost or duplicated, and return whether each named check passes.
 
     These invariants hold after any outage. For example, each revealed submission is settled exactly once.
+
+    A report names its evaluator's platform. So if that was `upgraded`, a restarted performer may propose the same
+    result with another report, which attesters refuse. Any other difference is still a conflict.
     """
     facts = [event.fact for event in events]
     settled = Counter((fact.project_id, fact.index) for fact in facts if isinstance(fact, SubmissionSettled))
@@ -120,11 +131,11 @@ def check_history(
         for one in records
         if isinstance(one, AttestationSigned)
     ]
-    proposals = [
-        ((one.evaluation.task_id, one.evaluation.attempt), evaluation_hash(one.evaluation))
-        for one in records
-        if isinstance(one, EvaluationProposed)
-    ]
+    evaluations = {one.evaluation for one in records if isinstance(one, EvaluationProposed)}
+    results = {replace(one, report_hash=bytes(32)) for one in evaluations} if upgraded else evaluations
+    proposals = [((one.task_id, one.attempt), one) for one in results]
+    refusals = {Reason.ALREADY_VOTED.code} if len(results) < len(evaluations) else set()
+    unexpected = "".join(f", not {code}" for code in sorted(dead_letters.keys() - LATE - refusals))
     return {
         "each revealed submission is settled once": bool(revealed) and settled == Counter(revealed | settled.keys()),
         "each task is settled once, and none expired": opened == submitted,
@@ -132,7 +143,7 @@ def check_history(
         "the bus has the chain's events, no more and no fewer": _have_same_events(events, records),
         "no operator signed two votes in one attempt": not _has_conflict(votes),
         "no performer proposed two evaluations in one attempt": not _has_conflict(proposals),
-        "the only dead letters are proposals that came too late": dead_letters.keys() <= LATE,
+        f"the only dead letters are proposals that came too late{unexpected}": not unexpected,
     }
 
 

@@ -10,9 +10,10 @@ from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator, mean_eva
 from tests.kit.simnet import evaluator
 from tests.kit.simnet.accounts import OWNER_KEY
 from tests.kit.simnet.net import Simnet
-from tests.kit.simnet.projects import BASELINE, TERMS, open_project
+from tests.kit.simnet.projects import BASELINE, BETTER_PARAMETERS, FIRST, TERMS, open_project
 from tests.kit.simnet.services import build_performer, build_validator
-from zarathustra.core.events import OperatorSlashed, TaskRejected
+from zarathustra.bus.records import Header
+from zarathustra.core.events import OperatorSlashed, TaskRejected, TaskSubmitted
 from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
@@ -62,6 +63,37 @@ async def test_partial_upgrade_leaves_a_new_format_unscored_and_rejects_nobody(
         else:
             use_evaluator(net, position, evaluate_as_before)
     assert await settle_baseline(net, holdout_evaluator()) == (outcome, {Code.EVALUATOR_FAILED})
+
+
+async def test_performer_whose_platform_changes_during_its_attempt_is_not_slashed(net: Simnet) -> None:
+    async def evaluate_elsewhere(request: EvaluateRequest) -> EvaluateResult:
+        return replace(await evaluator.evaluate(request), engine="exact/1; a later Python")
+
+    def list_reports() -> set[bytes]:
+        proposals = [one.evaluation for one in net.messages(Topic.EVALUATIONS) if isinstance(one, EvaluationProposed)]
+        return {one.report_hash for one in proposals if (one.task_id, one.attempt) == (task.task_id, 0)}
+
+    async def has_proposed(count: int) -> bool:
+        return len(list_reports()) == count
+
+    published = await open_project(net)
+    await net.services["aggregator-1"].stop()  # keeps the task open
+    await published.submit(BETTER_PARAMETERS)
+    task, performer = await net.wait_for_performer()
+    await net.wait_until(lambda: has_proposed(1))
+    names = (f"performer-{performer.number}", f"validator-{performer.number}")
+    for name in names:
+        await net.services[name].stop()
+    use_evaluator(net, net.operators.index(performer), evaluate_elsewhere)
+    net.start(*names)
+    await net.wait_until(lambda: has_proposed(2))
+    net.start("aggregator-1")
+
+    assert (await net.wait_for_outcome(published.project_id, FIRST)).outcome is Outcome.IMPROVED
+    assert [fact.attempt for fact in net.facts(TaskSubmitted) if fact.task_id == task.task_id] == [0]
+    assert net.facts(OperatorSlashed) == net.facts(TaskRejected) == []
+    letters = [letter for group in net.list_groups() for letter in net.dead_letters(group)]
+    assert {letter.headers[Header.REASON] for letter in letters} == {b"already_voted"}
 
 
 async def test_baseline_is_scored_once_all_upgrade_and_one_enables_the_format(net: Simnet) -> None:

@@ -28,7 +28,7 @@ VALUES_0_2 = (
 
 
 async def test_rolling_upgrade_from_0_2_loses_no_vote(tmp_path: Path) -> None:
-    with open_namespace(tmp_path) as release:
+    with open_namespace(tmp_path, "--upgraded") as release:
         build_image()
         deploy(*VALUES_0_2, chart=build_release(RELEASE_0_2, tmp_path))
         await release.pay_during(upgrade_in_turn)
@@ -37,7 +37,7 @@ async def test_rolling_upgrade_from_0_2_loses_no_vote(tmp_path: Path) -> None:
 
 async def test_upgrade_from_0_7_with_reused_values_enables_and_announces_new_formats(tmp_path: Path) -> None:
     with_goal = build_artefacts()
-    with open_namespace(tmp_path) as release:
+    with open_namespace(tmp_path, "--upgraded") as release:
         build_image()
         deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", chart=build_release(RELEASE_0_7, tmp_path))
         assert "evaluator/7" not in release.read_network().formats
@@ -54,7 +54,7 @@ async def test_upgrade_from_0_7_with_reused_values_enables_and_announces_new_for
 
 
 async def test_upgrade_from_0_9_with_reused_values_keeps_its_disks_and_loses_no_vote(tmp_path: Path) -> None:
-    with open_namespace(tmp_path) as release:
+    with open_namespace(tmp_path, "--upgraded") as release:
         build_image()
         previous = (f"--set=images.runtime.tag={PREVIOUS_TAG}", "--set=testnet.contributor=false")
         deploy(*previous, chart=build_release(RELEASE_0_9, tmp_path))

@@ -48,6 +48,7 @@ class Release:
     chain_url: str
     store_url: str
     prometheus_url: str
+    audit_options: tuple[str, ...] = ()
 
     def read_network(self) -> Network:
         """Return the network configuration, with URLs that are reachable from this process."""
@@ -90,13 +91,13 @@ class Release:
         """Assert that no vote was lost or duplicated, and that no aggregator has consumer lag."""
         places = (f"--rpc-url=http://{NAME}-chain:8545", f"--bootstrap-servers={NAME}-kafka:9092")
         audit = ("python", "-m", "devnet.audit", *places, "--deployment-file=/run/zarathustra/DEPLOYMENT_FILE")
-        kubectl("exec", f"deployment/{NAME}-indexer", "--", *audit)
+        kubectl("exec", f"deployment/{NAME}-indexer", "--", *audit, *self.audit_options)
         lag = "max(zarathustra_aggregator_fold_lag_records)"
         wait_until_empty(lambda: query(self.prometheus_url, lag) != [0], deadline_s=120)
 
 
 @contextmanager
-def open_namespace(folder: Path) -> Iterator[Release]:
+def open_namespace(folder: Path, *audit_options: str) -> Iterator[Release]:
     """Point kubectl and helm to a new, restricted namespace of the chosen context. Its logs are saved in `folder`."""
     namespace = f"zarathustra-test-{secrets.token_hex(3)}"
     with ExitStack() as stack:
@@ -110,7 +111,9 @@ def open_namespace(folder: Path) -> Iterator[Release]:
         kubectl("wait", "--for=create", "serviceaccount/default", f"--timeout={DEADLINE_S}s")
         kubectl("create", f"--filename={Path(__file__).with_name('prometheus.yaml')}")
         ports = {f"service/{NAME}-chain": 8545, f"service/{NAME}-store": 9100, "pod/prometheus": 9090}
-        yield Release(*(stack.enter_context(forward(target, port)) for target, port in ports.items()))
+        yield Release(
+            *(stack.enter_context(forward(target, port)) for target, port in ports.items()), audit_options=audit_options
+        )
 
 
 def build_image(source: Path = ROOT, tag: str = IMAGE_TAG) -> None:

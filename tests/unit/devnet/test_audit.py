@@ -6,7 +6,7 @@ from typing import Final
 
 import pytest
 
-from devnet.audit import check_votes
+from devnet.audit import check_history, check_votes
 from devnet.chaos.audit import History, judge
 from devnet.chaos.contributors import Entry
 from devnet.chaos.run import Load
@@ -84,6 +84,22 @@ def test_successful_run_meets_every_expectation() -> None:
 @pytest.mark.parametrize("fault", FAULTS)
 def test_audit_detects_a_faulty_run(fault: str) -> None:
     assert [one.text for one in judge(FAULTS[fault]()).expectations if not one.is_met] != []
+
+
+@pytest.mark.parametrize(
+    ("change", "reason", "upgraded", "failures"),
+    [
+        ({"report_hash": derive_bytes(32, "other report")}, "already_voted", True, 0),
+        ({"report_hash": derive_bytes(32, "other report")}, "already_voted", False, 2),
+        ({"report_hash": derive_bytes(32, "other report")}, "unparsable", True, 1),
+        ({"challenger_score": 5}, "already_voted", True, 2),
+        ({}, "already_voted", True, 1),
+    ],
+)
+def test_upgrade_excuses_only_a_second_report_of_the_same_result(change, reason, upgraded, failures):
+    second = replace(PROPOSAL, evaluation=replace(PROPOSAL.evaluation, **change))
+    checks = check_history(GOOD.events, [*GOOD.records, second], {reason: 2}, upgraded=upgraded)
+    assert list(checks.values()).count(False) == failures
 
 
 def test_run_without_submissions_is_not_a_success() -> None:

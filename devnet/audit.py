@@ -117,8 +117,8 @@ def check_history(
 
     These invariants hold after any outage. For example, each revealed submission is settled exactly once.
 
-    A report names its evaluator's platform. So if that was `upgraded`, a restarted performer may propose the same
-    result with another report, which attesters refuse. Any other difference is still a conflict.
+    With `upgraded`, a performer may propose the same scores twice with different reports, and attesters may refuse the
+    second. That happens if it restarts after its evaluator's upgrade, because a report names the evaluator's platform.
     """
     facts = [event.fact for event in events]
     settled = Counter((fact.project_id, fact.index) for fact in facts if isinstance(fact, SubmissionSettled))

@@ -1,7 +1,7 @@
 """Runs the README's example, the tutorial, the guide to JSON projects and the entrant's pipeline, as written.
 
-The tutorial, and training and scoring the JSON project's model, take a minute each, so only the nightly run has them.
-The gate submits an untrained model. Only the output in the contributor's guide is compared.
+The tutorial takes a minute, so it runs only nightly. So do the training and scoring of the JSON project's model: the
+gate submits an untrained one instead. Only the output in the contributor's guide is compared.
 """
 
 import asyncio

@@ -87,4 +87,5 @@ async def test_every_check_blames_a_failing_node(market: TestMarket, tmp_path: P
 
 async def test_every_check_blames_a_missing_key(market: TestMarket, tmp_path: Path) -> None:
     (cure,) = await collect_cures(build_setup(market, market.rpc, tmp_path), ("keys", "topics", *WITH_KEYS))
-    assert cure.startswith("Restore the folder")
+    assert cure.startswith("Check that you named your key folder")
+    assert cure.endswith("restore it from a backup.")

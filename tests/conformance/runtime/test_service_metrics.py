@@ -1,8 +1,10 @@
 """Tests that a service exports why it is not ready, and that `operator doctor` reads it."""
 
+from types import SimpleNamespace
+
 import pytest
 
-from zarathustra.cli.operator.checks import PRIVATE, check_private_peers
+from zarathustra.cli.operator.checks import PRIVATE, check_private_peers, check_services
 from zarathustra.cli.operator.service_metrics import fetch_metrics
 from zarathustra.core.errors import Retry
 from zarathustra.runtime.http import build_app, serve_http
@@ -56,3 +58,10 @@ async def test_private_peers_fail_the_check_only_if_the_gateway_reaches_no_quoru
         with pytest.raises(Retry, match=r"do not answer.*http://cut-off"):
             await check_private_peers(urls)
     assert await check_private_peers(urls) == PRIVATE
+
+
+async def test_passing_check_names_the_services_that_it_asked() -> None:
+    runtime = Runtime("gateway")
+    async with serve_http(build_app(runtime.health, runtime.metrics), "127.0.0.1:0") as port:
+        url = f"http://127.0.0.1:{port}"
+        assert await check_services(SimpleNamespace(service_urls=(url,))) == f"1 ready: {url}"

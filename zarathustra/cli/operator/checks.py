@@ -50,7 +50,10 @@ GAS_PER_TASK: Final = {"signing": CERTIFICATE, "keeper": KEEPER_CALL}  # in the 
 RECENTLY: Final = f"in the last {LOOKBACK_BLOCKS:,} blocks"
 PRIVATE: Final = "not checked, because PEER_NETWORKS is set"
 
-RESTORE_KEYS: Final = "Restore the folder from a backup. Its files need mode 600 and the same password."
+RESTORE_KEYS: Final = (
+    "Check that you named your key folder. Its files need mode 600 and the same password. "
+    "If one is lost, restore it from a backup."
+)
 CORRECT_KAFKA: Final = "Correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."
 CORRECT_NODE: Final = "Correct ETH_RPC_URLS, or rpc_urls in the network file."
 NOT_CHECKED: Final = "This check could not run. Fix the other problems first, and run this command again."
@@ -258,7 +261,7 @@ async def check_services(setup: Setup) -> str:
     scrapes = zip(setup.service_urls, await asyncio.gather(*map(fetch_metrics, setup.service_urls)), strict=True)
     if problems := [f"{url} {problem}" for url, metrics in scrapes for problem in metrics.list_problems()]:
         raise Retry(Reason.NOT_EARNING, "; ".join(problems))
-    return f"{len(setup.service_urls)} ready"
+    return f"{len(setup.service_urls)} ready: {', '.join(setup.service_urls)}"
 
 
 async def check_kafka(setup: Setup) -> str:
@@ -445,7 +448,11 @@ CHECKS: Final = (
     ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
-    Check("services", check_services, "Run `zarathustra reason CODE` for a code in brackets, or start the service."),
+    Check(
+        "services",
+        check_services,
+        "Start any service that does not respond. If a problem has a code, `zarathustra reason CODE` explains it.",
+    ),
     Check("slashes", check_slashes, "See docs/guides/runbooks.md#slashed.", (Reason.NOT_EARNING,)),
     Check(
         "votes",

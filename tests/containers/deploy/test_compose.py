@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from tests.kit.containers.terminal import (
     DEADLINE_S,
     IMAGE_REPOSITORY,
     IMAGE_TAG,
+    fetch_text,
     follow_steps,
     list_empty_panels,
     query,
@@ -80,12 +80,26 @@ def test_restarted_demo_resumes_and_its_printed_steps_pay_the_user(tmp_path: Pat
 def test_prometheus_finds_alertmanager() -> None:
     compose("up", "--detach", "prometheus", "alert-sender")
     wait_until_empty(lambda: "Listening on" not in compose("logs", "alert-sender"))
+    wait_until_empty(lambda: ":9093" not in fetch_text(f"{PROMETHEUS_URL}/api/v1/alertmanagers"))
 
-    def read_alertmanagers() -> bytes:
-        with urllib.request.urlopen(f"{PROMETHEUS_URL}/api/v1/alertmanagers") as response:  # noqa: S310  # on loopback
-            return response.read()
 
-    wait_until_empty(lambda: b":9093" not in read_alertmanagers())
+@pytest.mark.usefixtures("first_output")
+def test_alert_of_a_stopped_validator_links_to_its_runbook_on_the_website() -> None:
+    def fetch_links() -> dict[str, str]:
+        alerts = json.loads(fetch_text(f"{PROMETHEUS_URL}/api/v1/alerts"))["data"]["alerts"]  # also the pending ones
+        return {alert["annotations"]["summary"]: alert["annotations"]["runbook_url"] for alert in alerts}
+
+    compose("up", "--detach", "prometheus")
+    wait_until_empty(lambda: query(PROMETHEUS_URL, 'up{instance="validator-3"}') != [1])
+    compose("stop", "validator-3")
+    try:
+        wait_until_empty(lambda: "validator-3 is down" not in fetch_links())
+        link = fetch_links()["validator-3 is down"]
+    finally:
+        compose("start", "validator-3")
+        wait_until_empty(list_unhealthy, deadline_s=300)
+    assert link == "http://127.0.0.1:9107/docs/guides/runbooks.html#servicedown"
+    assert 'id="servicedown"' in fetch_text(link)
 
 
 @pytest.mark.usefixtures("first_output")

@@ -58,9 +58,13 @@ def wait_until_empty(list_problems: Callable[[], object], *, deadline_s: float =
 def query(prometheus_url: str, expression: str) -> list[float]:
     """Return the samples of an instant query that are not NaN."""
     url = f"{prometheus_url}/api/v1/query?{urllib.parse.urlencode({'query': expression})}"
-    with urllib.request.urlopen(url, timeout=60) as response:  # noqa: S310  # on loopback
-        values = [float(series["value"][1]) for series in json.load(response)["data"]["result"]]
+    values = [float(series["value"][1]) for series in json.loads(fetch_text(url))["data"]["result"]]
     return [value for value in values if not math.isnan(value)]
+
+
+def fetch_text(url: str) -> str:
+    with urllib.request.urlopen(url, timeout=60) as response:  # noqa: S310  # on loopback
+        return response.read().decode()
 
 
 def list_empty_panels(prometheus_url: str) -> list[str]:

@@ -33,7 +33,8 @@ FROM ${BASE} AS prometheus
 COPY prometheus /usr/local/bin/
 RUN install -d -o 65534 /prometheus
 USER 65534
-ENTRYPOINT ["prometheus"]
+# conda-forge has Prometheus 2, and Compose relies on this default of Prometheus 3.
+ENTRYPOINT ["prometheus", "--enable-feature=expand-external-labels"]
 CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]
 
 FROM ${BASE} AS alertmanager

@@ -3,14 +3,13 @@
 import json
 import re
 from pathlib import Path
-from urllib.request import urlopen
 from zipfile import ZipFile
 
 import numpy as np
 import pandas as pd
 
 from devnet.published_ports import PORTAL_URL
-from tests.kit.containers.terminal import follow_steps, wait_until_empty
+from tests.kit.containers.terminal import fetch_text, follow_steps, wait_until_empty
 from tests.kit.portal.browser import open_tab
 from tests.kit.portal.uploads import DROP, submit_form
 from zarathustra.formats.versions import OPT_IN_FORMATS
@@ -46,5 +45,4 @@ async def enter_through_the_website(guest: Path, folder: Path) -> None:
 
 
 def fetch_page(path: str) -> str:
-    with urlopen(PORTAL_URL + path, timeout=60) as response:  # noqa: S310  # on loopback
-        return response.read().decode()
+    return fetch_text(PORTAL_URL + path)

@@ -24,10 +24,11 @@ async def test_only_the_current_causes_are_reported() -> None:
         for name, value in {"published": 1, "inbound_poll_age_seconds": 99, "peer_up": 1}.items():
             assert await list_problems() == []
             runtime.metrics.gauge(name, "").set(value)
-        assert await list_problems() == ["has not been reached by any peer for 99 s"]
+        (problem,) = await list_problems()
+        assert problem.startswith("has not been reached by any peer for 99 s: check the URL that you published")
         runtime.health.note_turn("clock", within_s=-1)
         assert await list_problems() == ["waits for clock (stalled)"]
-    assert await list_problems() == ["does not respond"]
+    assert await list_problems() == ["does not respond: start it, or correct its address"]
 
 
 async def test_rejected_post_expensive_gas_and_an_unknown_market_are_reported() -> None:

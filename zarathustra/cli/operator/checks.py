@@ -448,11 +448,7 @@ CHECKS: Final = (
     ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
-    Check(
-        "services",
-        check_services,
-        "Start any service that does not respond. If a problem has a code, `zarathustra reason CODE` explains it.",
-    ),
+    Check("services", check_services, "If a problem has a code, `zarathustra reason CODE` explains it."),
     Check("slashes", check_slashes, "See docs/guides/runbooks.md#slashed.", (Reason.NOT_EARNING,)),
     Check(
         "votes",

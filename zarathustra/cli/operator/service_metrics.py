@@ -13,6 +13,9 @@ MAX_BYTES: Final = 8 << 20
 TIMEOUT_SECONDS: Final = 10.0
 MAX_POLL_AGE_SECONDS: Final = 60  # as in the alert GatewayUnreachable
 QUORUM_RATIO: Final = 0.66  # as in the alert QuorumUnreachable
+CHECK_PUBLISHED_URL: Final = (
+    "check the URL that you published with `zarathustra operator set-gateway`, and its DNS record, proxy and firewall"
+)
 
 
 @dataclass(frozen=True)
@@ -22,9 +25,9 @@ class ServiceMetrics:
     samples: Sequence[Sample] = ()
 
     def list_problems(self) -> list[str]:
-        """Return the reasons why the service does not work."""
+        """Return the reasons why the service does not work, each with a reason code or a fix."""
         if not self._select("ready"):
-            return ["does not respond"]
+            return ["does not respond: start it, or correct its address"]
         if not self._sum("ready"):
             causes = [one.labels for one in self._select("waiting_for")]
             return [f"waits for {one['dependency']} ({one['reason']})" for one in causes] or ["is not ready"]
@@ -36,7 +39,7 @@ class ServiceMetrics:
             return ["cannot post a certificate (rpc_error): check its log, its balance and MAX_GAS_GWEI"]
         age = self._sum("inbound_poll_age_seconds")
         if age > MAX_POLL_AGE_SECONDS and self._sum("peer_up") and self._sum("published"):
-            return [f"has not been reached by any peer for {age:.0f} s"]
+            return [f"has not been reached by any peer for {age:.0f} s: {CHECK_PUBLISHED_URL}"]
         return []
 
     @property

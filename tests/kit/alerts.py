@@ -115,6 +115,9 @@ HISTORIES: Mapping[str, History] = {
     ),
     "IndexerStands": History({f'{TIP}a"}}': "7x90"}, {f'{TIP}a"}}': "0+5x90", f'{TIP}b"}}': "0x90"}),
     "KafkaDown errors": count("zarathustra_validator_bus_errors_total", 'job="zarathustra"', many="0+5x90"),
+    "KafkaDown but not after a short outage": count(
+        "zarathustra_validator_bus_errors_total", JOB, many="0x80 40+40x10", few="0x82 40 80 120x5"
+    ),
     "Backlog kafka": count("zarathustra_validator_lag_records", 'topic="evaluations.v1"', many="500x90", few="20x90"),
     "Backlog retries": count("zarathustra_validator_put_back_records", 'job="zarathustra"', many="60x90", few="9x90"),
     "RecordsGivenUp": History(

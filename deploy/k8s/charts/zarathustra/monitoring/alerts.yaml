@@ -180,9 +180,11 @@ groups:
   - name: zarathustra-dependencies
     rules:
       - alert: KafkaDown
+        # Errors must also be recent, or those of a broker's restart would stay in the window until the alert fires.
         expr: >-
           count by (namespace, site) ({__name__=~"zarathustra_.+_waiting_for", reason="bus_unreachable"})
-          or count by (namespace, site) (increase({__name__=~"zarathustra_.+_bus_errors_total"}[5m]) > 5)
+          or count by (namespace, site) (increase({__name__=~"zarathustra_.+_bus_errors_total"}[5m]) > 5
+          and increase({__name__=~"zarathustra_.+_bus_errors_total"}[2m]) > 0)
         for: 5m
         labels: {severity: critical}
         annotations:

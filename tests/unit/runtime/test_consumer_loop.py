@@ -301,6 +301,26 @@ async def test_failed_produce_is_retried_without_rerunning_the_handler(world: Wo
     assert world.get_numbers(OUT) == [1]
 
 
+async def test_output_is_published_within_half_a_minute_after_a_long_outage(world: World) -> None:
+    gates = Gates()
+    world.send(1)
+
+    async with world.running(gates.handle):
+        await until(lambda: gates.begun == [1])
+        world.broker.is_reachable = False
+        gates.open(1)
+        for failures in range(1, 12):
+            await until(lambda failures=failures: len(world.notes.bus_errors) == failures)
+            world.clock.advance(SETTINGS.max_delay_ms)
+        await until(lambda: len(world.notes.bus_errors) == 12)
+
+        world.broker.is_reachable = True
+        world.clock.advance(30_000)
+        await until(lambda: world.get_committed() == 1)
+
+    assert world.get_numbers(OUT) == [1]
+
+
 async def test_unresponsive_bus_is_retried_after_a_delay(world: World) -> None:
     class Silent(MemoryConsumer):
         fetches = lags = 0

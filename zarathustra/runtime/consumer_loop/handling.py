@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from random import Random
-from typing import Any
+from typing import Any, Final
 
 from zarathustra.bus.dead_letters import build_dead_letter, build_retry, parse_retry_record
 from zarathustra.bus.port import Producer
@@ -20,6 +20,9 @@ from zarathustra.runtime.consumer_loop.lanes import LaneKey, Lanes
 from zarathustra.runtime.consumer_loop.observer import LoopObserver
 from zarathustra.runtime.consumer_loop.routes import Route, no_lane
 from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota
+
+# Resending is cheap, and the record may be a vote with a deadline, so it must follow soon after Kafka has recovered.
+MAX_RESEND_DELAY_MS: Final = 30_000
 
 
 @dataclass(frozen=True)
@@ -188,6 +191,7 @@ class Handling:
 
     async def _publish(self, records: Sequence[Record]) -> None:
         """Send records, retrying with backoff until they are acknowledged. The handler is not run again."""
+        backoff = Backoff(self._settings.first_delay_ms, min(self._settings.max_delay_ms, MAX_RESEND_DELAY_MS))
         tries = 0
         while records:
             try:
@@ -195,7 +199,7 @@ class Handling:
             except Retry as error:
                 tries += 1
                 self._observer.on_bus_error(error)
-                await self._clock.sleep(self._compute_delay_ms(tries) / 1000)
+                await self._clock.sleep(round(backoff.compute_delay(tries, self._random)) / 1000)
             else:
                 return
 

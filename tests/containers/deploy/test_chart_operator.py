@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 import yaml
 
+from services.gateway.records.feed import RESPONSE_SECONDS
+from services.gateway.records.pages import MAX_WAIT_SECONDS
 from tests.kit.containers import private_node
 from tests.kit.containers.newcomer import Newcomer
 from tests.kit.containers.release import NAME, build_image, deploy, kubectl, open_namespace
-from tests.kit.containers.terminal import CommandError, run
+from tests.kit.containers.terminal import CommandError, run, wait_until_empty
 from tests.kit.paths import ROOT
 from tests.kit.runbooks import read_commands
 from zarathustra.sdk.network.config import parse_network_file
@@ -91,9 +93,17 @@ def move_votes_to_an_empty_disk(folder: Path) -> None:
 
 def lose_the_only_peer(check: list[str]) -> None:
     """Stop the founders' gateway, which has 49 % of the stake behind it, and assert that `doctor` names it."""
+
+    def is_passing() -> bool:
+        try:
+            run(*check)
+        except CommandError:
+            return False
+        return True
+
     kubectl("delete", f"deployment/{NAME}-gateway", "--cascade=foreground")
-    with pytest.raises(CommandError):
-        run(*check)
+    # A poll that is sent as the pod stops may get no answer. Our gateway then notices only at its timeout.
+    wait_until_empty(is_passing, deadline_s=MAX_WAIT_SECONDS + RESPONSE_SECONDS)
     unwrapped = "".join(kubectl("logs", "operator-doctor-main").split())
     assert f"first=http://{NAME}-gateway:9108" in unwrapped
 

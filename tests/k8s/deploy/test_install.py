@@ -6,7 +6,7 @@ import json
 import os
 import time
 from collections.abc import AsyncIterator, Coroutine
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 from statistics import median_low
@@ -132,7 +132,7 @@ async def test_testnet_of_0_8_0_gets_the_new_market_only_on_request(
         request = [f"--set=testnet.addMarket={NEWEST.name}"]
         for options, market in (([], 0), (request, 1), ([], 1)):
             await helm(api, "upgrade", "net", CHART, *values, *options)
-            project_id = await publish(api, tmp_path)
+            (project_id,) = await publish(api, tmp_path)
             assert market_of(project_id) == market
             async with open_account(api, tmp_path) as client, asyncio.timeout(SETTLE_SECONDS):
                 await wait_for_project_open(client.reader, project_id)
@@ -228,7 +228,7 @@ async def settle_baselines(
     working = asyncio.create_task(work)
     projects = []
     while not working.done():
-        projects += await asyncio.gather(*(publish(api, directory) for _ in range(at_once)))
+        projects += await publish(api, directory, at_once)
         await asyncio.wait({working}, timeout=GAP_SECONDS)
     await working
     async with open_account(api, directory) as client, asyncio.timeout(SETTLE_SECONDS):
@@ -242,12 +242,14 @@ async def settle_baselines(
     return blocks
 
 
-async def publish(api: Api, directory: Path) -> ProjectId:
-    """Publish a project, retrying while the store or the chain restarts."""
+async def publish(api: Api, directory: Path, count: int = 1) -> list[ProjectId]:
+    """Publish projects at the same time, retrying while the store or the chain restarts."""
     while True:
         with suppress(Retry):
-            async with open_account(api, directory) as owner:
-                return await publish_project(owner, load_artefacts(), TERMS)
+            async with AsyncExitStack() as stack:
+                # One at a time, because concurrent transfers compete for the faucet's nonce and stall.
+                owners = [await stack.enter_async_context(open_account(api, directory)) for _ in range(count)]
+                return await asyncio.gather(*(publish_project(owner, load_artefacts(), TERMS) for owner in owners))
 
 
 @asynccontextmanager

@@ -110,6 +110,29 @@ async def test_pages_api_and_spreadsheet_use_the_owners_unit(tmp_path):
     assert drops == pytest.approx([drops[0]] * 4, abs=0.2)
 
 
+COUNT_LINES_OF_NUMBERS = r"""figures => figures.map(figure => figure.firstChild)
+    .filter(text => /^[\d.]+$/.test(text.data))
+    .map(text => {
+        const range = document.createRange();
+        range.selectNode(text);
+        return [text.data, range.getClientRects().length];
+    })"""
+
+
+async def test_long_score_stays_on_one_line_at_every_width(tmp_path):
+    chain, store = await build_market()
+    chain.mine(*with_losses(enter(1, 7, Outcome.IMPROVED, 0, reward=ETH // 11), 0.05, 4.048e-6, 600_000))
+    async with open_site(tmp_path, chain, store=store) as site, open_tab() as tab:
+        await site.wait_for("/projects/1", "Submission 7")
+        await tab.goto(f"{site.url}/projects/1")
+        for width in range(320, 1300, 40):
+            await tab.set_viewport_size({"width": width, "height": 800})
+            lines = dict(await tab.locator("#figures dd").evaluate_all(COUNT_LINES_OF_NUMBERS))
+            assert max(map(len, lines)) > 10
+            assert set(lines.values()) == {1}, (width, lines)
+            assert await tab.evaluate("document.documentElement.scrollWidth") <= width
+
+
 async def test_phone_and_desktop_show_the_progress_and_who_set_each_record(tmp_path):
     chain, store = await build_market()
     async with open_site(tmp_path, chain, store=store) as site, open_tab(timezone_id="UTC") as tab:

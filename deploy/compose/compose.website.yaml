@@ -182,7 +182,15 @@ services:
     tmpfs: [/tmp]
     restart: unless-stopped
     logging: *logs
-    entrypoint: [sh, /etc/alertmanager/start.sh]
+    entrypoint: # Docker mounts a missing file as an empty folder, which `sh` would run without an error
+      - sh
+      - -c
+      - |
+        [ ! -f "$$0" ] || exec sh "$$0" "$$@"
+        echo "No alert is sent, because alertmanager.sh was missing, and Docker made a folder of that name." >&2
+        echo "Replace the folder with the file, and run \`docker compose up -d --force-recreate alert-sender\`." >&2
+        exit 2
+      - /etc/alertmanager/start.sh
     command: [--storage.path=/alertmanager]
     environment: {ALERT_WEBHOOK_URL: "${ALERT_WEBHOOK_URL:-}"}
     networks: [default] # it has no logins, so it publishes no port, and no evaluator can reach it

@@ -5,6 +5,7 @@ import dataclasses
 import re
 import subprocess
 import sys
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -223,6 +224,23 @@ def test_only_alertmanager_gets_the_webhook_and_no_evaluator_reaches_it(containe
             assert container["environment"][setting] == ""
     assert sender["networks"] == ["default"]
     assert "ports" not in sender
+
+
+@pytest.mark.parametrize("containers", [CONTAINERS, WEBSITE])
+def test_alert_sender_runs_its_script_or_says_that_it_is_missing(containers: dict[str, Any], tmp_path: Path) -> None:
+    sender, script = containers["alert-sender"], tmp_path / "start.sh"
+    *shell, mounted = (word.replace("$$", "$") for word in sender["entrypoint"])
+    assert f"./alertmanager.sh:{mounted}:ro,z" in sender["volumes"]
+    script.write_text('echo "$@"')
+
+    def start(path: Path) -> subprocess.CompletedProcess[str]:
+        command = [*shell, path, *sender["command"]]
+        return subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603 - our Compose file
+
+    started, missing = start(script), start(tmp_path)
+    assert (started.returncode, started.stdout, started.stderr) == (0, "--storage.path=/alertmanager\n", "")
+    assert missing.returncode == 2
+    assert "alertmanager.sh was missing" in missing.stderr
 
 
 def test_prometheus_alerts_our_alertmanager_and_one_that_was_added_under_an_earlier_release() -> None:

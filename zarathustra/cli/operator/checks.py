@@ -164,7 +164,7 @@ async def check_nodes(setup: Setup) -> str:
 async def check_markets(setup: Setup) -> str:
     if missing := await setup.reader.market.fetch_unlisted_markets():
         raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {', '.join(map(str, missing))}")
-    return ", ".join(map(str, setup.reader.deployment.markets))
+    return f"the deployment file lists market {', '.join(map(str, setup.reader.deployment.markets))}"
 
 
 async def check_clock(setup: Setup) -> str:
@@ -267,7 +267,8 @@ async def check_services(setup: Setup) -> str:
 async def check_kafka(setup: Setup) -> str:
     from zarathustra.bus.kafka.admin import fetch_broker_count
 
-    return f"{await fetch_broker_count(setup.bus)} brokers"
+    count = await fetch_broker_count(setup.bus)
+    return "1 broker" if count == 1 else f"{count} brokers"
 
 
 async def check_topics(setup: Setup) -> str:

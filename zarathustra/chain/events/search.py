@@ -15,6 +15,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import task_id
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import (
+    BondReturned,
     ClaimEntered,
     Credited,
     EntriesChosen,
@@ -129,6 +130,21 @@ class EventSearch:
         logs = await self._scan(market, ("RewardWithheld", "RewardPaid"), block, topics, last=block)
         facts = map(self._decode, logs)
         return next((fact.amount for fact in facts if isinstance(fact, RewardWithheld | RewardPaid)), Wei(0))
+
+    async def find_returned_bond(
+        self, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber
+    ) -> Wei | None:
+        """Return the part of a final submission's bond that was refunded, or None on contracts 0.1.0, which log none.
+
+        A bond that is lost entirely has no event. The verdict's event tells that case from a node that lacks the logs.
+        """
+        market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
+        if not any(event.name == "BondReturned" for event in market.abi.events.values()):
+            return None
+        logs = await self._scan(market, ("SubmissionSettled", "BondReturned"), settled_at, topics, last=settled_at)
+        if not logs:
+            raise Retry(Reason.RPC_ERROR, "the node lacks the event of the verdict", submission=index)
+        return next((fact.amount for fact in map(self._decode, logs) if isinstance(fact, BondReturned)), Wei(0))
 
     async def sum_rewards_since(
         self, project_id: ProjectId, index: SubmissionIndex, settled_at: BlockNumber, *, are_withheld: bool

@@ -226,6 +226,8 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
         steps.add(label, gain, gain_lower_bound=final.gain_lower_bound)
     if progress.reward:
         steps.add("reward", wrap(str(progress.reward), indent=16), reward=add_amounts(progress.reward))
+    if progress.lost_bond:
+        steps.add("bond lost", progress.lost_bond, lost_bond=progress.lost_bond)
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
 
 

@@ -47,6 +47,7 @@ class Progress:
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
         reduction: Why the cap reduced that reward, if it did. `explanation` includes it.
         prize: The formatted amount that the submission has won in a finished competition, if it has.
+        lost_bond: In a continuous project, how much of the bond was not refunded, as in "0.01 ETH of 0.03 ETH".
     """
 
     project_id: ProjectId
@@ -61,6 +62,7 @@ class Progress:
     reward: Reward | None = None
     reduction: str = ""
     prize: str = ""
+    lost_bond: str = ""
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
@@ -68,6 +70,8 @@ class Progress:
             rows["outcome"] = f"{self.submission.outcome.name}: {self.explanation}"
         if self.reward:
             rows["reward"] = str(self.reward)
+        if self.lost_bond:
+            rows["bond lost"] = self.lost_bond
         return format_rows({label: to_python(text, in_competition=self.is_claim) for label, text in rows.items()})
 
     @property
@@ -103,8 +107,12 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         stakes=await _fetch_stakes(reader, _find_last_event(seen, TaskOpened)),
     )
     settled_at = next((event.block_number for event in seen if isinstance(event.fact, SubmissionSettled)), None)
-    has_won = submission.outcome is Outcome.IMPROVED and index != BASELINE_INDEX and not competition.deadline
-    is_miss = submission.outcome is Outcome.NOT_IMPROVED and index != BASELINE_INDEX and not competition.deadline
+    is_challenger = index != BASELINE_INDEX and not competition.deadline
+    has_won = is_challenger and submission.outcome is Outcome.IMPROVED
+    is_miss = is_challenger and submission.outcome is Outcome.NOT_IMPROVED
+    lost_bond = ""
+    if is_challenger and settled_at and not has_won:
+        lost_bond = await _describe_lost_bond(reader, project_id, index, project, settled_at)
     reward = await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None
     winner = await find_winner(reader, project_id, competition) if index == project.champion_index else None
     return Progress(
@@ -120,6 +128,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         reward=reward,
         reduction=_explain_reduction(project, submission, reward) if reward else "",
         prize=winner.amount if winner else "",
+        lost_bond=lost_bond,
     )
 
 
@@ -210,6 +219,17 @@ async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submiss
         bound=submission.gain_lower_bound,
         min_gain=min_gain,
     )
+
+
+async def _describe_lost_bond(
+    reader: Reader, project_id: ProjectId, index: SubmissionIndex, project: StoredProject, settled_at: BlockNumber
+) -> str:
+    """Format the loss from the contract's refund, because the outcome alone does not determine it."""
+    returned = await EventSearch(reader.rpc, reader.deployment).find_returned_bond(project_id, index, settled_at)
+    if returned is None or returned == project.bond:
+        return ""
+    token = await reader.tokens.fetch(project.token)
+    return f"{token.format(project.bond - returned)} of {token.format(project.bond)}"
 
 
 def _explain_reduction(project: StoredProject, submission: Submission, reward: Reward) -> str:

@@ -34,7 +34,7 @@ validate_url() {
 }
 
 refuse() {
-    echo "ALERT_WEBHOOK_URL $1. Copy the webhook's URL again, and run \`docker compose up -d\`." >&2
+    echo "ALERT_WEBHOOK_URL $1. Copy the webhook's URL again, and run your usual \`up\` command." >&2
     exit 2
 }
 

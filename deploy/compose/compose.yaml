@@ -501,7 +501,8 @@ services:
       - |
         [ ! -f "$$0" ] || exec sh "$$0" "$$@"
         echo "No alert is sent, because alertmanager.sh was missing, and Docker made a folder of that name." >&2
-        echo "Replace the folder with the file, and run \`docker compose up -d --force-recreate alert-sender\`." >&2
+        echo "Replace the folder with deploy/compose/alertmanager.sh from Zarathustra's repository." >&2
+        echo 'Then run your usual `up` command with `--force-recreate alert-sender`.' >&2
         exit 2
       - /etc/alertmanager/start.sh
     command: [--storage.path=/alertmanager]

@@ -54,7 +54,7 @@ RESTORE_KEYS: Final = (
     "Check that you named your key folder. Its files need mode 600 and the same password. "
     "If one is lost, restore it from a backup."
 )
-CORRECT_KAFKA: Final = "Correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."
+CORRECT_KAFKA: Final = "Start your broker, or correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."
 CORRECT_NODE: Final = "Correct ETH_RPC_URLS, or rpc_urls in the network file."
 NOT_CHECKED: Final = "This check could not run. Fix the other problems first, and run this command again."
 # Any check that reads the chain can meet these failures, which say nothing about what it checks.
@@ -164,7 +164,7 @@ async def check_nodes(setup: Setup) -> str:
 async def check_markets(setup: Setup) -> str:
     if missing := await setup.reader.market.fetch_unlisted_markets():
         raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {', '.join(map(str, missing))}")
-    return f"the deployment file lists market {', '.join(map(str, setup.reader.deployment.markets))}"
+    return f"the deployment file lists every market ({len(setup.reader.deployment.markets)})"
 
 
 async def check_clock(setup: Setup) -> str:

@@ -247,7 +247,8 @@ def _echo_progress_json(network: Network, progress: Progress) -> None:
 def _describe_result(progress: Progress, measure: Measure) -> dict[str, object]:
     reward = progress.reward
     amount = str(reward.amount) if reward and reward.status != "returned" else None
-    return {**describe_verdict(progress.submission, measure), "reward_wei": amount}
+    lost = None if progress.lost_bond_wei is None else str(progress.lost_bond_wei)
+    return {**describe_verdict(progress.submission, measure), "reward_wei": amount, "lost_bond_wei": lost}
 
 
 def _find_note(network: Network, progress: Progress) -> Note | None:

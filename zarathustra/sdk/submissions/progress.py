@@ -47,7 +47,9 @@ class Progress:
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
         reduction: Why the cap reduced that reward, if it did. `explanation` includes it.
         prize: The formatted amount that the submission has won in a finished competition, if it has.
-        lost_bond: In a continuous project, how much of the bond was not refunded, as in "0.01 ETH of 0.03 ETH".
+        lost_bond: Unless the submission won, `lost_bond_wei` beside the whole bond, as in "0.01 ETH of 0.03 ETH".
+        lost_bond_wei: In a continuous project, the part of a final submission's bond that was not refunded. It is None
+            while that is unknown, and on contracts 0.1.0.
     """
 
     project_id: ProjectId
@@ -63,6 +65,7 @@ class Progress:
     reduction: str = ""
     prize: str = ""
     lost_bond: str = ""
+    lost_bond_wei: Wei | None = None
 
     def __repr__(self) -> str:
         rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
@@ -110,9 +113,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
     is_challenger = index != BASELINE_INDEX and not competition.deadline
     has_won = is_challenger and submission.outcome is Outcome.IMPROVED
     is_miss = is_challenger and submission.outcome is Outcome.NOT_IMPROVED
-    lost_bond = ""
-    if is_challenger and settled_at and not has_won:
-        lost_bond = await _describe_lost_bond(reader, project_id, index, project, settled_at)
+    lost = await _fetch_lost_bond(reader, project_id, index, project, settled_at) if is_challenger else None
     reward = await fetch_reward(reader, project_id, index, settled_at) if has_won and settled_at else None
     winner = await find_winner(reader, project_id, competition) if index == project.champion_index else None
     return Progress(
@@ -128,7 +129,8 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         reward=reward,
         reduction=_explain_reduction(project, submission, reward) if reward else "",
         prize=winner.amount if winner else "",
-        lost_bond=lost_bond,
+        lost_bond="" if lost is None or has_won else await _format_lost_bond(reader, project, lost),
+        lost_bond_wei=lost,
     )
 
 
@@ -221,15 +223,23 @@ async def _fetch_miss(reader: Reader, project_id: ProjectId, submission: Submiss
     )
 
 
-async def _describe_lost_bond(
-    reader: Reader, project_id: ProjectId, index: SubmissionIndex, project: StoredProject, settled_at: BlockNumber
-) -> str:
-    """Format the loss from the contract's refund, because the outcome alone does not determine it."""
+async def _fetch_lost_bond(
+    reader: Reader,
+    project_id: ProjectId,
+    index: SubmissionIndex,
+    project: StoredProject,
+    settled_at: BlockNumber | None,
+) -> Wei | None:
+    """Compute the loss from the contract's refund, because the outcome alone does not determine it."""
+    if settled_at is None:
+        return None
     returned = await EventSearch(reader.rpc, reader.deployment).find_returned_bond(project_id, index, settled_at)
-    if returned is None or returned == project.bond:
-        return ""
+    return None if returned is None else Wei(project.bond - returned)
+
+
+async def _format_lost_bond(reader: Reader, project: StoredProject, lost: Wei) -> str:
     token = await reader.tokens.fetch(project.token)
-    return f"{token.format(project.bond - returned)} of {token.format(project.bond)}"
+    return f"{token.format(lost)} of {token.format(project.bond)}"
 
 
 def _explain_reduction(project: StoredProject, submission: Submission, reward: Reward) -> str:

@@ -55,7 +55,7 @@ async def fetch(market, project_id, index):
 
 
 def format_loss(amount):
-    return f"{format_ether(amount)} of {format_ether(TERMS.bond)}" if amount else ""
+    return f"{format_ether(amount)} of {format_ether(TERMS.bond)}"
 
 
 @pytest.mark.parametrize(
@@ -65,16 +65,17 @@ def format_loss(amount):
 async def test_final_submission_shows_how_much_of_its_bond_is_lost(market, capsys, verdict, owner_pays_misses, lost):
     project_id = await publish(market, replace(TERMS, owner_pays_misses=owner_pays_misses))
     index = await submit(market, project_id, "bafkmodel")
-    assert (await fetch(market, project_id, index)).lost_bond == ""
+    assert (await fetch(market, project_id, index)).lost_bond_wei is None
     await market.certify(verdict)
 
-    progress = await fetch(market, project_id, index)
-    print_outcome(Steps(as_json=False), progress)
+    progress, steps = await fetch(market, project_id, index), Steps(as_json=False)
+    print_outcome(steps, progress)
 
-    assert progress.lost_bond == format_loss(lost)
+    assert progress.lost_bond_wei == lost
+    assert steps.document["lost_bond_wei"] == str(lost)
     for text in (capsys.readouterr().out, repr(progress)):
-        assert (f"bond lost {format_loss(lost)}" in " ".join(text.split())) == bool(lost)
-    assert (await fetch(market, project_id, 0)).lost_bond == ""  # the baseline has no bond
+        assert (f"bond lost {format_loss(lost)}" in " ".join(text.split())) == (verdict is not IMPROVED)
+    assert (await fetch(market, project_id, 0)).lost_bond_wei is None  # the baseline has no bond
 
 
 @pytest.mark.parametrize("is_forfeited", [False, True])
@@ -97,7 +98,8 @@ async def test_market_that_logs_no_refunds_shows_no_loss(rpc):
     project_id = await publish(market)
     index = await submit(market, project_id, "bafkmodel")
     await market.certify(MISS)
-    assert (await fetch(market, project_id, index)).lost_bond == ""
+    progress = await fetch(market, project_id, index)
+    assert (progress.lost_bond, progress.lost_bond_wei) == ("", None)
 
 
 async def test_block_without_the_verdicts_log_is_not_taken_for_a_lost_bond(market):

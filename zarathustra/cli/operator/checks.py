@@ -164,7 +164,7 @@ async def check_nodes(setup: Setup) -> str:
 async def check_markets(setup: Setup) -> str:
     if missing := await setup.reader.market.fetch_unlisted_markets():
         raise Invalid(Reason.UNKNOWN_MARKET, f"the deployment file lacks market {', '.join(map(str, missing))}")
-    return f"the deployment file lists every market ({len(setup.reader.deployment.markets)})"
+    return ", ".join(map(str, setup.reader.deployment.markets))
 
 
 async def check_clock(setup: Setup) -> str:

@@ -47,7 +47,7 @@ class Progress:
         reward: In a continuous project, a winner's reward and the time from which it can be withdrawn.
         reduction: Why the cap reduced that reward, if it did. `explanation` includes it.
         prize: The formatted amount that the submission has won in a finished competition, if it has.
-        lost_bond: Unless the submission won, `lost_bond_wei` beside the whole bond, as in "0.01 ETH of 0.03 ETH".
+        lost_bond: The loss as text, such as "0.01 ETH of 0.03 ETH". It is empty after a win, or if it is unknown.
         lost_bond_wei: In a continuous project, the part of a final submission's bond that was not refunded. It is None
             while that is unknown, and on contracts 0.1.0.
     """

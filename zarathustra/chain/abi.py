@@ -112,6 +112,10 @@ class Abi:
         """Return the event of that name. Raises KeyError."""
         return {entry.name: entry for entry in self.events.values()}[name]
 
+    def find_event(self, name: str) -> Entry | None:
+        """Return the event of that name, or None if this release of the contract has none."""
+        return next((entry for entry in self.events.values() if entry.name == name), None)
+
 
 @dataclasses.dataclass(frozen=True)
 class Contract:

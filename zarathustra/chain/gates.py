@@ -81,7 +81,7 @@ class GateReader:
         Returns None if there is none, or if the market's release does not have this event.
         """
         market = self._deployment.get_market(project_id)
-        event = next((one for one in market.abi.events.values() if one.name == event_class.__name__), None)
+        event = market.abi.find_event(event_class.__name__)
         if event is None:
             return None
         topics = tuple(number.to_bytes(WORD) for number in (project_id, *subject))

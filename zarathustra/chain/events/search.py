@@ -136,10 +136,11 @@ class EventSearch:
     ) -> Wei | None:
         """Return the part of a final submission's bond that was refunded, or None on contracts 0.1.0, which log none.
 
-        A bond that is lost entirely has no event. The verdict's event tells that case from a node that lacks the logs.
+        The contract logs no refund if the whole bond is lost. The query therefore includes the verdict's event, so that
+        a node without this block's logs raises Retry, instead of reporting a total loss.
         """
         market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
-        if not any(event.name == "BondReturned" for event in market.abi.events.values()):
+        if market.abi.find_event("BondReturned") is None:
             return None
         logs = await self._scan(market, ("SubmissionSettled", "BondReturned"), settled_at, topics, last=settled_at)
         if not logs:

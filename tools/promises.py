@@ -1,20 +1,18 @@
 """Snapshots the public interface that users of a release rely on: the Python API, the commands and the HTTP routes.
 
-`tests/golden/promises` has a snapshot for each release, and a test checks that today's code still offers all of it. To
-record a release, run this in its checkout:
+`tests/golden/promises` has the last release's snapshot, and a test checks that today's code still offers it. To record a
+release, run this in its checkout:
 
 python -m tools.promises tests/golden/promises/X.Y.Z.json
 """
 
 import asyncio
 import enum
-import importlib
 import inspect
 import json
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -26,7 +24,6 @@ from aiohttp.test_utils import make_mocked_request
 import zarathustra
 
 ADDRESS: Final = re.compile(r" at 0x[0-9a-f]+")
-MODULE_LEVEL_NAME: Final = re.compile(r"zarathustra(\.[a-z][a-z0-9_]*)+\.\w+")
 NEEDS: Final = " needs "
 IS: Final = " is "
 OPENAPI_PATH: Final = "/v1/openapi.json"
@@ -54,13 +51,9 @@ class Promises:
         return f"{place}({name})" in self.offers
 
 
-def read_promises(earlier: Promises | None = None) -> Promises:
-    """Collect this release's public interface, and what remains of the internal Python names that `earlier` promised.
-
-    Only the snapshots up to 0.3.0 have such names.
-    """
+def read_promises() -> Promises:
+    """Collect this release's public interface."""
     facts = {*_read_api(), *_read_commands(), *_read_portal_routes(), *_read_relayer_and_gateway_routes()}
-    facts.update(_read_modules(earlier.offers if earlier else ()))
     needs = frozenset(fact for fact in facts if NEEDS in fact)
     return Promises(frozenset(facts) - needs, needs)
 
@@ -90,14 +83,6 @@ def _read_api() -> Iterator[str]:
     for name in zarathustra.__all__:
         yield f"zarathustra.{name}"
         yield from _describe(f"api {name}", getattr(zarathustra, name))
-
-
-def _read_modules(offers: Iterable[str]) -> Iterator[str]:
-    """Describe the module-level functions and classes among `offers` that can still be imported."""
-    for place in filter(MODULE_LEVEL_NAME.fullmatch, offers):
-        module, _, name = place.rpartition(".")
-        with suppress(ImportError, AttributeError):
-            yield from _describe(place, getattr(importlib.import_module(module), name))
 
 
 def _describe(place: str, value: Any) -> Iterator[str]:

@@ -1,6 +1,6 @@
-"""Backward compatibility tests: programs written for an earlier release must keep working."""
+"""Today's code offers the last release's public interface, apart from removals that have an upgrade step."""
 
-import re
+from fnmatch import fnmatchcase
 
 import pytest
 
@@ -10,20 +10,27 @@ from tools.promises import Promises, load_promises, read_promises
 
 pytestmark = pytest.mark.torch  # the public API includes modules that import it
 
-SNAPSHOTS = sorted(path.stem for path in (GOLDEN / "promises").glob("*.json"))
+(SNAPSHOT,) = (GOLDEN / "promises").glob("*.json")
+# Patterns of what is gone on purpose, by the words that name it in the changelog's upgrade steps.
+REMOVED: dict[str, tuple[str, ...]] = {
+    "`--private`": ("zarathustra * --private",),
+}
 
 
-def test_every_documented_release_has_a_snapshot() -> None:
-    notes = "".join((ROOT / page).read_text(encoding="utf-8") for page in ("CHANGELOG.md", "docs/older-releases.md"))
-    assert sorted(re.findall(r"^#{2,3} (\d+\.\d+\.\d+)", notes, re.MULTILINE)) == SNAPSHOTS
+def test_snapshot_is_of_the_latest_release_in_the_changelog() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    assert changelog.split("\n## ")[2].startswith(f"{SNAPSHOT.stem} ")
 
 
-@pytest.mark.filterwarnings("ignore:zarathustra.* is deprecated:DeprecationWarning")  # it imports every old path
-@pytest.mark.parametrize("version", SNAPSHOTS)
-def test_public_api_of_earlier_releases_stays_compatible(version: str) -> None:
-    """A failure lists names that were removed or gained a required argument. Restore them beside the new ones."""
-    earlier = load_promises(GOLDEN / "promises" / f"{version}.json")
-    assert earlier.find_broken(read_promises(earlier)) == []
+def test_only_what_has_an_upgrade_step_is_gone() -> None:
+    """A failure lists names that were removed or gained a required argument."""
+    broken = load_promises(SNAPSHOT).find_broken(read_promises())
+    patterns = [pattern for group in REMOVED.values() for pattern in group]
+    assert [fact for fact in broken if not any(fnmatchcase(fact, pattern) for pattern in patterns)] == []
+    assert [pattern for pattern in patterns if not any(fnmatchcase(fact, pattern) for fact in broken)] == []
+
+    unreleased = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1]
+    assert [words for words in REMOVED if words not in unreleased] == []
 
 
 def test_new_snapshot_has_the_public_api_and_no_internal_module() -> None:

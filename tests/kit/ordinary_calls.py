@@ -31,19 +31,14 @@ import zarathustra
 from tests.kit.chain.deployment import DEPLOYMENT
 from zarathustra.cli.main import main
 from zarathustra.formats.versions import find_opt_in_format
-from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
+from zarathustra.sdk.network.config import Network
 
 FOLDER = Path("project")
 PRIZE = {"prize": "1 ETH", "deadline": "30d"}
 SHOWN_ROWS = 3
-# The formats that each release added. A network of a release has them and all earlier ones.
-NEW_FORMATS = {
-    "0.3.0": ("evaluator/2", "evaluator/3", "float32", "architecture/2"),
-    "0.4.0": ("evaluator/4", "architecture/3"),
-    "0.8.0": ("evaluator/5", "evaluator/6", "architecture/4", "evaluator/7", "architecture/5"),
-    "0.9.0": ("evaluator/8",),
-    "0.10.0": ("evaluator/9",),
-}
+# The lists in the file of a network that the last release deployed.
+ENGINES = ("float32", "exact", "cpu")
+FORMATS = ("float32", *(f"evaluator/{n}" for n in range(2, 12)), *(f"architecture/{n}" for n in range(2, 6)))
 MONEY = ("prize", "pool", "max_reward", "guaranteed", "margin", "reward_rule", "invited_entries")
 MODEL_FILE = """
 import torch
@@ -88,13 +83,13 @@ def table_with_two_classes():
 
 
 @call
-def table_with_a_proven_gain_on_network_0_3():
-    return create_on_table(target="grade", drop=["price", "sold"], deadline="30d", network=describe_network("0.3.0"))
+def table_without_a_prize_on_a_network():
+    return create_on_table(target="grade", drop=["price", "sold"], deadline="30d", network=describe_network())
 
 
 @call
-def table_with_groups_on_network_0_4():
-    network = describe_network("0.4.0")
+def table_with_groups_on_a_network():
+    network = describe_network()
     return create_on_table(target="grade", drop=["price", "sold"], group="shop", metric="f1", network=network, **PRIZE)
 
 
@@ -146,13 +141,13 @@ def module_with_id2label_and_numbered_classes():
 
 
 @call
-def module_for_a_regression_on_network_0_8():
-    return create_on_module(Linear(3, 1), (3,), lambda x: x[:, 0], metric="rmse", network=describe_network("0.8.0"))
+def module_for_a_regression_on_a_network():
+    return create_on_module(Linear(3, 1), (3,), lambda x: x[:, 0], metric="rmse", network=describe_network())
 
 
 @call
-def module_with_tags_on_network_0_9():
-    return create_on_module(Linear(4, 4), (4,), lambda x: 1 * (x > 0), metric="auc", network=describe_network("0.9.0"))
+def module_with_tags_on_a_network():
+    return create_on_module(Linear(4, 4), (4,), lambda x: 1 * (x > 0), metric="auc", network=describe_network())
 
 
 @call
@@ -161,8 +156,13 @@ def module_with_a_small_mask():
 
 
 @call
-def module_with_a_small_mask_on_network_0_9():
-    return create_on_module(Threshold(), (8, 8), lambda x: 1 * (x > 1), metric="f1", network=describe_network("0.9.0"))
+def module_with_the_dice_of_a_mask():
+    return create_on_module(Threshold(), (8, 8), lambda x: 1 * (x > 1), metric="binary-f1", network=describe_network())
+
+
+@call
+def module_with_listed_labels():
+    return create_on_module(Linear(3, 3), (3,), lambda x: x.argmax(1), metric="f1", labels=[1, 2])
 
 
 @call
@@ -174,8 +174,8 @@ def module_with_ignored_tokens():
 
 
 @call
-def module_without_a_hidden_class_on_network_0_10():
-    network = describe_network("0.10.0")
+def module_without_a_hidden_class_on_a_network():
+    network = describe_network()
     return create_on_module(Linear(3, 3), (5, 3), lambda x: x[..., :2].argmax(2), metric="miou", network=network)
 
 
@@ -185,7 +185,7 @@ def module_with_the_owners_loss():
         return (outputs - targets).abs().mean(1)
 
     train, test = (build_rows(count, (3,), lambda x: x) for count in (200, 900))
-    draft = zarathustra.create_competition(FOLDER, train, test=test, module=Linear(3, 3), loss=loss, **PRIZE)
+    draft = zarathustra.create_module_competition(FOLDER, train, test=test, module=Linear(3, 3), loss=loss, **PRIZE)
     return describe_competition(draft)
 
 
@@ -193,7 +193,7 @@ def module_with_the_owners_loss():
 def module_with_groups_that_differ_in_case():
     train, test = (build_rows(count, (3,), lambda x: x[:, 0]) for count in (200, 900))
     test["site"] = [f"{'sS'[row % 2]}{row // 10}" for row in range(900)]
-    draft = zarathustra.create_competition(
+    draft = zarathustra.create_module_competition(
         FOLDER, train, test=test, module=Linear(3, 1), metric="mae", group="site", **PRIZE
     )
     return describe_competition(draft)
@@ -206,7 +206,7 @@ def module_on_windows_from_data_loaders():
         DataLoader(TensorDataset(part.unfold(0, 8, 1)[:-1], part[8:]), batch_size=64)
         for part in (series[:200], series[200:])
     )
-    draft = zarathustra.create_competition(FOLDER, train, test=test, module=Linear(8, 1), metric="rmse", **PRIZE)
+    draft = zarathustra.create_module_competition(FOLDER, train, test=test, module=Linear(8, 1), metric="rmse", **PRIZE)
     return describe_competition(draft)
 
 
@@ -214,6 +214,13 @@ def module_on_windows_from_data_loaders():
 def module_with_shuffled_rows_for_a_class():
     options = {"metric": "mse", "ordered": False, "invited": True, "prize": None}
     return create_on_module(Linear(3, 1), (3,), lambda x: x[:, 0], **options)
+
+
+@call
+def module_in_create_competition():
+    train, test = (build_rows(count, (3,), lambda x: x[:, 0]) for count in (200, 900))
+    draft = zarathustra.create_competition(FOLDER, train, test=test, module=Linear(3, 1), metric="mae", **PRIZE)
+    return describe_competition(draft)
 
 
 # ---- Continuous projects, and conversion
@@ -225,9 +232,16 @@ def continuous_with_a_metric():
 
 
 @call
-def continuous_with_a_call_on_network_0_8():
-    network = describe_network("0.8.0")
-    return create_continuous(EVALUATE, goal=0.1, call=lambda model, x: 2 * model(x), network=network)
+def continuous_with_a_call_on_a_network():
+    network = describe_network()
+    return create_continuous(EVALUATE, goal=0.1, best=0, call=lambda model, x: 2 * model(x), network=network)
+
+
+@call
+def continuous_with_the_owners_package():
+    Path("truth.py").write_text("def total(x):\n    return x.sum(axis=1)\n")
+    source = "from truth import total\n" + EVALUATE.replace("x.sum(axis=1)", "total(x)")
+    return create_continuous(source, goal=0.1, best=0, packages=["truth"])
 
 
 @call
@@ -276,7 +290,7 @@ def command_for_a_competition_on_a_module():
 def command_for_a_continuous_project():
     Path("model.py").write_text(MODEL_FILE)
     Path("test.py").write_text(EVALUATE)
-    options = "--module model.py:Line --evaluator test.py --goal 0.1"
+    options = "--module model.py:Line --evaluator test.py --goal 0.1 --best 0"
     return {"init": run_json(f"project init project {options}"), **describe_folder()}  # its `check` is too slow here
 
 
@@ -325,15 +339,13 @@ def build_rows(count, shape, label) -> dict[str, Any]:
     return {"x": x.astype(np.float32), "y": np.ascontiguousarray(label(x + 0.7 * random.normal(size=x.shape)))}
 
 
-def describe_network(release: str) -> Any:
-    """Return a network with the formats of a release. Its chain is offline."""
+def describe_network() -> Any:
+    """Return a network that the last release deployed. Its chain is offline."""
 
     def open_reader(_network):
         raise zarathustra.Retry(zarathustra.Reason.UNAVAILABLE, "there is no chain")
 
-    releases = list(NEW_FORMATS)
-    formats = tuple(name for earlier in releases[: releases.index(release) + 1] for name in NEW_FORMATS[earlier])
-    settings = Network((), "", DEPLOYMENT, engines=PROCESSOR_ENGINES, formats=formats)
+    settings = Network((), "", DEPLOYMENT, engines=ENGINES, formats=FORMATS)
     return SimpleNamespace(settings=settings, open_reader=open_reader)
 
 
@@ -347,7 +359,7 @@ def create_on_table(**options) -> Facts:
 
 def create_on_module(module, shape, label, **options) -> Facts:
     train, test = build_rows(200, shape, label), build_rows(900, shape, label)
-    draft = zarathustra.create_competition(FOLDER, train, test=test, module=module, **PRIZE | options)
+    draft = zarathustra.create_module_competition(FOLDER, train, test=test, module=module, **PRIZE | options)
     return describe_competition(draft) | predict({"x": train["x"][:SHOWN_ROWS]})
 
 

@@ -34,19 +34,7 @@ SUITES = {
     "sdk": ["tests/unit/sdk"],
 }
 # The released tests that must fail today, each with the reason why no user's program breaks.
-EXCEPTIONS: dict[str, str] = {
-    "tests/unit/sdk/competitions/test_module_hosting.py": (
-        "It imports the internal `create_module_competition`, which gave its name to the public function."
-    ),
-    "tests/unit/sdk/competitions/test_module_overlap.py"
-    "::test_normalized_windows_keep_their_order_only_if_that_is_declared": (
-        "It expects scaled windows to be shuffled, which gave their hidden targets away."
-    ),
-    "tests/unit/sdk/competitions/test_module_positions.py"
-    "::test_masks_are_predicted_in_their_shape_and_rare_classes_get_a_warning": (
-        "It expects an absent class among the rare ones in a warning. That class no longer counts."
-    ),
-}
+EXCEPTIONS: dict[str, str] = {}
 RELEASED_SETTINGS = "released.toml"
 FAILED_TEST = re.compile(r"^(?:FAILED|ERROR) (tests/\S+)", re.MULTILINE)
 

@@ -25,34 +25,7 @@ class Change:
         return any(fnmatchcase(fact, pattern) for pattern in self.facts)
 
 
-EXCEPTIONS: dict[str, Change] = {
-    "order of test rows": Change(
-        "Shuffled windows gave hidden targets away, so other rows are hidden now. `ordered=False` keeps the old split.",
-        calls=(
-            "module_with_class_names",
-            "module_with_id2label",
-            "module_with_id2label_and_numbered_classes",
-            "module_for_a_regression_on_network_0_8",
-            "module_with_tags_on_network_0_9",
-            "module_with_a_small_mask",
-            "module_with_a_small_mask_on_network_0_9",
-            "module_with_ignored_tokens",
-            "module_without_a_hidden_class_on_network_0_10",
-            "module_with_the_owners_loss",
-        ),
-        facts=("split", "scores.your model", "terms.margin"),
-    ),
-    "f1 on an older network": Change(
-        "Release 0.10.0 wrote a format that the network lacks. The format and predictions are those of 0.9.0 again.",
-        calls=("module_with_a_small_mask_on_network_0_9",),
-        facts=("formats.evaluator", "predict.shape", "predict.first values"),
-    ),
-    "margin for an absent class": Change(
-        "Never predicting that class won the prize. The margin now covers that gain, and is too large for a guarantee.",
-        calls=("module_without_a_hidden_class_on_network_0_10",),
-        facts=("terms.margin", "terms.guaranteed"),
-    ),
-}
+EXCEPTIONS: dict[str, Change] = {}
 
 
 @pytest.fixture(scope="module")

@@ -23,7 +23,6 @@ from typing import Final
 
 from services.aggregator.fold_loop import FoldLoop, FoldPorts, Performed
 from services.notifier.dispatch import NotificationDispatcher
-from services.notifier.handlers import Notification
 from services.notifier.message_texts import NAMES
 from services.notifier.outbox import Outbox, open_file
 from services.notifier.rules import Channel, Rule, Rules
@@ -56,6 +55,7 @@ from zarathustra.core.vote import Vote
 from zarathustra.operator.chain_state.task_updates import TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.runtime.consumer_loop.lanes import Lanes
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.signer import EcdsaSigner

@@ -48,9 +48,9 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.competitions.entrant.entering import Entrant, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
 from zarathustra.sdk.competitions.entrant.positions import fetch_position
-from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition
+from zarathustra.sdk.competitions.entrant.registration import EntryOptions, enter_competition, register
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.evaluation.holdout import score_test_set

@@ -37,7 +37,7 @@ from devnet.parts.kafka import KafkaBroker
 from devnet.parts.ports import find_free_port
 from devnet.running.processes import ProcessSpec, Supervisor, python_service
 from devnet.running.progress import Progress
-from devnet.sites import PATIENT_BROKER, Site, choose_url, create_sites, start_store  # noqa: F401  # released names
+from devnet.sites import Site, choose_url, create_sites
 from devnet.token import USDC, DevelopmentToken, DevelopmentUsdc
 from services.aggregator.settings import Settings as AggregatorSettings
 from services.evaluator.settings import Settings as EvaluatorSettings

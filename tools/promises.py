@@ -1,7 +1,7 @@
 """Snapshots the public interface that users of a release rely on: the Python API, the commands and the HTTP routes.
 
-`tests/golden/promises` has the last release's snapshot, and a test checks that today's code still offers it. To record a
-release, run this in its checkout:
+`tests/golden/promises` has the last release's snapshot, and a test checks that today's code still offers it. To
+record a release, run this in its checkout:
 
 python -m tools.promises tests/golden/promises/X.Y.Z.json
 """

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from services.notifier.dispatch import POLL_SECONDS
-from services.notifier.handlers import Hear, Notification
+from services.notifier.handlers import Hear
 from services.notifier.outbox import PATIENCE_MS
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import Fact, MetadataChanged
@@ -19,6 +19,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.notifications.announcements import fetch_announcement
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.stopping import finishes_before, pause, watch
 from zarathustra.store.port import ArtefactReader
 from zarathustra.wire.json_view import to_json_value

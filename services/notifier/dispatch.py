@@ -9,7 +9,6 @@ from typing import Final
 from uuid import uuid5
 
 from services.notifier.graded_classes import GradedClasses
-from services.notifier.handlers import Notification
 from services.notifier.message_texts import WORDS, build_link, describe
 from services.notifier.outbox import HOUR_MS, PATIENCE_MS, Message, Outbox
 from services.notifier.project_metrics import ProjectMetrics
@@ -24,6 +23,7 @@ from zarathustra.core.messages import Message as BusMessage
 from zarathustra.core.types import ProjectId
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.notifications.announcements import describe_announcement
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.stopping import pause
 from zarathustra.store.port import ArtefactReader
 from zarathustra.wire.json_view import to_json_value

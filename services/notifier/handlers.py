@@ -12,7 +12,7 @@ from zarathustra.core.events import chain_record_id
 from zarathustra.core.messages import message_record_id
 from zarathustra.core.types import OperatorId
 from zarathustra.runtime.lifecycle import now_ms
-from zarathustra.runtime.notifications.webhook import Notification as Notification  # noqa: PLC0414  (released here)
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota
 from zarathustra.runtime.records import read_chain_event, read_message
 from zarathustra.telemetry.log import get_logger

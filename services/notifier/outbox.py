@@ -11,10 +11,10 @@ from dataclasses import asdict, dataclass, fields
 from pathlib import Path
 from typing import Any, Final
 
-from services.notifier.handlers import Notification
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.system.sqlite_errors import translate_sqlite_full_errors
 
 HOUR_MS: Final = 3_600_000

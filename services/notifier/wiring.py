@@ -9,7 +9,7 @@ from uuid import uuid4
 from services.notifier.announcements import Announcements
 from services.notifier.apprise_channel import AppriseChannel
 from services.notifier.dispatch import NotificationDispatcher, OutboxSender, Send, run_reminder_loop
-from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notification, Notifier
+from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notifier
 from services.notifier.history import IterHistory, restore_history
 from services.notifier.message_texts import NAMES, REMINDER_NAMES
 from services.notifier.outbox import File, Message, Outbox, open_file
@@ -31,7 +31,7 @@ from zarathustra.runtime.consumer_loop.routes import Route, Routes, lane_by_key
 from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.denylist import open_denylist
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.notifications.webhook import Webhook, build_webhook_client
+from zarathustra.runtime.notifications.webhook import Notification, Webhook, build_webhook_client
 from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import Secret
 from zarathustra.store.endpoints import list_endpoints

@@ -21,7 +21,6 @@ class Settings(InternalGatewaySettings, DenylistSettings, BusSettings):
     deployment_file: Path = setting("chain id and contract addresses, JSON")
     ipfs_api_url: str = setting("IPFS node or content store that has projects' files, `http://host:port`")
     ipfs_gateway_urls: tuple[str, ...] = setting("trustless gateways to try after it", default=())
-    group: str = setting("unused: the database stores the Kafka offsets", default="portal")
     # The address may hold a password, and settings are logged.
     database_url: Secret | None = setting(
         "`sqlite:///file` or `postgresql://user:password@host/name`; default: portal.sqlite", default=None

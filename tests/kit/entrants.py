@@ -9,7 +9,8 @@ from typing import Any, TypeVar
 from tests.kit.chain.competition import Contest
 from tests.kit.relayer import RunningRelayer
 from zarathustra.sdk.competitions.entrant.choosing import choose_entries
-from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, choose_payer, enter_competition
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice

@@ -14,8 +14,6 @@ from urllib.parse import unquote
 from tools.manual.markdown import adapt_markdown
 
 HOME: Final = "docs/README.md"
-# Nothing links to these pointers, but messages of earlier releases cite them.
-MOVED_PAGES: Final = ("docs/guides/competition.md", "docs/guides/continuous.md", "docs/guides/owner.md")
 PICTURES: Final = (".png", ".svg", ".jpg")
 LANGUAGES: Final = {".py": "python", ".sol": "solidity", ".js": "js", ".json": "json", ".toml": "toml", ".yaml": "yaml"}
 FULL_WIDTH: Final = "---\nhide: [navigation, toc]\n---\n\n"
@@ -59,7 +57,7 @@ class Page:
 def collect_pages(root: Path) -> dict[str, Page]:
     """Return every page by its source. Raises ManualError if a link leads to no file."""
     pages: dict[str, Page] = {}
-    waiting = [HOME, *(name for name in MOVED_PAGES if (root / name).exists())]
+    waiting = [HOME]
     while waiting:
         source = waiting.pop()
         if source not in pages:

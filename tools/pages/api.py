@@ -22,7 +22,7 @@ Import these names from `zarathustra`. The [README](../../README.md) shows them 
   use `to_value` and `to_gain`, and not `factor`. Dates are Unix seconds.
 - The library prints nothing. It logs to the standard logger `zarathustra`, and leaves your handlers alone.
 - This page is the whole public API. All other modules and names, such as those in `zarathustra.sdk`, are internal and
-  may change. Those of releases 0.1.0 to 0.3.0 keep working, with a `DeprecationWarning` if they moved."""
+  may change."""
 
 TOPICS: Final = {
     "Accounts, projects and submissions": "connect Zarathustra ProjectHandle Update SubmissionHandle",

@@ -13,7 +13,7 @@ from zarathustra.cli.context import echo_json
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import Address
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
-from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.system.config_folder import find_folder
 
 REPEAT: Final = "repeat the same command: it resumes this payment, and pays only once"
 NOTHING: Final = "nothing was sent"

@@ -14,7 +14,7 @@ from zarathustra.converters.libraries import PACKAGES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import is_safetensors
-from zarathustra.files.user_files import describe_content, read_file
+from zarathustra.files.reading import describe_content, read_file
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import is_model_file
 

@@ -16,7 +16,7 @@ import pyarrow as pa
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.tables.table import refuse
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 
 COMPRESSED_ENDINGS: Final = frozenset({".gz", ".bz2", ".xz", ".zst", ".zip"})
 TABLE_ENDINGS: Final = frozenset({".csv", ".tsv", ".parquet", ".feather", ".json", ".jsonl", ".xlsx", ".xls", ".ods"})

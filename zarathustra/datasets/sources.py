@@ -19,7 +19,7 @@ from zarathustra.datasets.tables.csv_file import split_csv
 from zarathustra.datasets.tables.json_file import read_json
 from zarathustra.datasets.tables.table import Kind, RawTable, Request, Table, find_column, refuse
 from zarathustra.datasets.tables.workbooks import read_workbook
-from zarathustra.files.user_files import describe_content
+from zarathustra.files.reading import describe_content
 from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
 
 __all__ = [

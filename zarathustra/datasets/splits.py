@@ -13,7 +13,6 @@ from zarathustra.datasets.minimums import CLASS_MINIMUMS, PRIZE_MINIMUMS, Minimu
 from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_CLASS_ROWS, MIN_ROWS
 from zarathustra.formats.preprocessing import Array
 
-MAX_HIDDEN_ROWS: Final = 15_000  # only the default for callers of release 0.3.0; ours pass what operators can score
 MIN_TRAINING_ROWS: Final = PRIZE_MINIMUMS.training_rows
 FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative
@@ -45,7 +44,7 @@ class Split:
 
 
 def count_hidden_rows(
-    rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS, min_rows: int = MIN_ROWS
+    rows: int, share: float, *, most: int, spare: int = MIN_TRAINING_ROWS, min_rows: int = MIN_ROWS
 ) -> int:
     """Return the number of test rows for the holdout fraction `share`, at most `most`.
 

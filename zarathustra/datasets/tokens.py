@@ -21,7 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.containers import COMPRESSED_ENDINGS, read_unpacked
 from zarathustra.datasets.tables.csv_file import convert_to_utf8
 from zarathustra.datasets.tables.table import import_optional, refuse
-from zarathustra.files.user_files import describe_content, read_file
+from zarathustra.files.reading import describe_content, read_file
 from zarathustra.formats.preprocessing.sentences import parse_tokenizer
 from zarathustra.starter_kit.install_source import build_install_hint
 

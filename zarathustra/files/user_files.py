@@ -10,8 +10,7 @@ from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.files.reading import describe_content as describe_content  # noqa: PLC0414
-from zarathustra.files.reading import read_file as read_file  # noqa: PLC0414
+from zarathustra.files.reading import read_file
 from zarathustra.system.atomic_files import SHARED, Content, create_file, replace_file
 
 # A host's secret files are beside the project's folder, with these suffixes after its name.

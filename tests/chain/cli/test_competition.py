@@ -25,7 +25,7 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.accounts.profiles import Profile
-from zarathustra.sdk.competitions.entrant.entering import register
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import save_test_set_copy
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, load_network, save_network

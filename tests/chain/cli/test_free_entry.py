@@ -397,7 +397,7 @@ async def test_students_on_a_shared_computer_submit_only_as_themselves(network, 
     assert f"Submit before {closing}" in network.read_brief()
     assert f"entries close {closing}" in await run("project show 1")
     await run(f"account join {links['Ada', 2]}")
-    assert "no private entries" in await run("submission submit 1 good.txt --private", 1)
+    assert "no private entries" in await run("submission submit 1 good.txt --hide-scores", 1)
     assert await list_entered() == []
     entered = await run("submission submit 1 good.txt")
     assert ("signed in as Ada" in entered, "and grades it" in entered) == (True, True)

@@ -27,7 +27,8 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Address
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.competitions.entrant.entering import Entrant, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile

@@ -2,7 +2,6 @@
 
 import socket
 
-import aiohttp
 import pytest
 
 from tests.kit.store.hostile import (
@@ -15,7 +14,6 @@ from tests.kit.store.hostile import (
     send_without_end,
     stay_silent,
 )
-from zarathustra.compat.replaced_http import build_guarded_connector, read_bounded
 from zarathustra.core.backoff import Backoff
 from zarathustra.system import http_client
 from zarathustra.system.http_client import (
@@ -73,15 +71,6 @@ async def test_guard_checks_the_address_that_a_name_resolves_to() -> None:
         await ask(OK, may_be_local=False)
     assert ("not a public address" in caught.value.cause, caught.value.is_transient) == (True, False)
     assert "localhost" not in str(caught.value)
-
-
-async def test_released_connector_still_guards() -> None:
-    async with hostile_server(OK) as server:
-        async with aiohttp.ClientSession(connector=build_guarded_connector(may_be_local=True)) as session:
-            assert await read_bounded(await session.get(server.url), 4) == b"fine"
-        async with aiohttp.ClientSession(connector=build_guarded_connector(may_be_local=False)) as session:
-            with pytest.raises(aiohttp.ClientConnectorError):
-                await session.get(server.url)
 
 
 def test_socket_opens_although_the_system_refuses_a_keepalive_option(monkeypatch) -> None:

@@ -26,7 +26,8 @@ from tools.models import fetch_sentences
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Stage
 from zarathustra.kinds.sentences.script import ENCODER
-from zarathustra.sdk.competitions.entrant.entering import Entrant, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.inference.predictor import Predictor

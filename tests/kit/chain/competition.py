@@ -25,7 +25,9 @@ from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.versions import EVALUATOR_4, OPT_IN_FORMATS
 from zarathustra.sdk.accounts.payments import prepare_payment
-from zarathustra.sdk.competitions.entrant.entering import Entrant, Position, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.positions import Position
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader

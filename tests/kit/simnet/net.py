@@ -21,7 +21,6 @@ from typing import Any, Final, TypeVar
 
 from services.aggregator.wiring import POSTER
 from services.indexer.wiring import group_of
-from services.notifier.handlers import Notification
 from services.notifier.settings import Settings as NotifierSettings
 from tests.kit.metrics import count
 from tests.kit.simnet.accounts import build_client
@@ -52,6 +51,7 @@ from zarathustra.core.types import (
     Topic,
     Wei,
 )
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.records import build_record
 from zarathustra.sdk.network.client import Client
 from zarathustra.signing.ecdsa import compute_address

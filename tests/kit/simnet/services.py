@@ -15,7 +15,6 @@ from services.aggregator.wiring import POSTER, build_fold_ports, build_poster, b
 from services.indexer import wiring as indexer
 from services.indexer.settings import Settings as IndexerSettings
 from services.notifier import wiring as notifier
-from services.notifier.handlers import Notification
 from services.notifier.settings import Settings as NotifierSettings
 from services.performer import wiring as performer
 from services.performer.settings import Settings as PerformerSettings
@@ -38,6 +37,7 @@ from zarathustra.operator.assessment import Assess, Assessor
 from zarathustra.operator.service import assemble
 from zarathustra.operator.wiring import OperatorChain, OperatorSettings, build_chain, follow_chain, load_operator_key
 from zarathustra.runtime.lifecycle import Job
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.signer import EcdsaSigner, Signer

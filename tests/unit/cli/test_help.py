@@ -5,14 +5,12 @@ from inspect import cleandoc
 
 import click
 import pytest
-from click.shell_completion import ShellComplete
 
 from devnet.arguments import COMMANDS as DEVNET_COMMANDS
 from devnet.arguments import build_parser
 from zarathustra.cli.help_pages import walk_commands
 from zarathustra.cli.help_sections import COMMANDS, OPTIONS
 from zarathustra.cli.main import cli
-from zarathustra.cli.reader.config import IS_PRIVATE
 
 MAX_UNGROUPED = {"commands": 6, "options": 11}
 SENTENCE = re.compile(r"[A-Z].*[^.]\.", re.DOTALL)
@@ -67,19 +65,3 @@ def test_devnet_describes_each_command_and_option_in_a_sentence():
     for text in [*DEVNET_COMMANDS.values(), *(one.help for one in parser._actions if one.option_strings)]:
         assert SENTENCE.fullmatch(text)
         assert "".join(text.split()) in page
-
-
-@pytest.mark.parametrize(
-    "path", ["account join", "account restore", "config init", "network add", "operator init", "submission submit"]
-)
-def test_private_is_a_hidden_spelling_of_the_flag_that_replaced_it(contexts, path):
-    def parse(*words):
-        context = contexts[path].command.make_context(path, list(words), resilient_parsing=True)
-        return context.params["is_private"] if is_entry else context.meta[IS_PRIVATE]
-
-    is_entry = path == "submission submit"
-    flag = "--hide-scores" if is_entry else "--allow-private-network"
-    assert [parse(), parse(flag), parse("--private")] == [False, True, True]
-    assert "--private" not in contexts[path].get_help()
-    offered = {one.value for one in ShellComplete(cli, {}, "zarathustra", "").get_completions(path.split(), "--")}
-    assert offered & {flag, "--private"} == {flag}

@@ -18,7 +18,7 @@ KEYS = np.random.default_rng(0).integers(400, size=len(ROWS))
 
 @pytest.mark.parametrize("rows, share, hidden", [(4_000, 0.3, 1_200), (1_000, 0.1, 500), (10**6, 0.3, 15_000)])
 def test_hidden_row_count_stays_within_the_limits(rows: int, share: float, hidden: int) -> None:
-    assert count_hidden_rows(rows, share) == hidden
+    assert count_hidden_rows(rows, share, most=15_000) == hidden
 
 
 @pytest.mark.parametrize(
@@ -26,7 +26,7 @@ def test_hidden_row_count_stays_within_the_limits(rows: int, share: float, hidde
 )
 def test_split_with_too_few_rows_on_one_side_is_rejected(rows: int, share: float, why: str) -> None:
     with pytest.raises(Invalid, match=why):
-        count_hidden_rows(rows, share)
+        count_hidden_rows(rows, share, most=15_000)
 
 
 def test_random_split_stratifies_and_shuffles_sorted_classes() -> None:

@@ -38,7 +38,6 @@ OTHER_PAGE = re.compile(
 )
 SHIPPED = ("zarathustra/", "services/", "deploy/", "devnet/", "contracts/src/", "examples/square/", "compose.yaml")
 WITH_EXAMPLES = ("tests/unit/docs/test_links.py", "tests/unit/tools/test_manual.py")
-RELEASED_PAGES = ROOT / "tests" / "golden" / "released_pages.txt"
 
 
 def list_files() -> list[str]:
@@ -102,19 +101,12 @@ def test_pages_named_in_any_file_exist_with_their_headings() -> None:
     assert not broken, "\n".join(sorted(broken))
 
 
-def test_pages_that_any_release_names_still_exist() -> None:
-    """Users still follow old alerts and generated files. If a page or heading moves, leave a pointer in its place."""
-    pages = RELEASED_PAGES.read_text(encoding="utf-8").split()
-    assert [page for page in pages if not resolves(page, ROOT / "README.md")] == []
-
-
-def test_pages_that_the_product_names_are_listed_for_later_releases() -> None:
+def test_pages_outside_docs_that_the_product_names_exist_with_their_headings() -> None:
     shipped = {name: text for name, text in read_tracked("*") if name.startswith(SHIPPED)}
     texts = [text for name, text in shipped.items() if not name.endswith((".md", ".dockerignore"))]
-    named = {page for text in texts if ".md" in text for page in PAGE.findall(text) + OTHER_PAGE.findall(text)}
-    assert "docs/guides/runbooks.md#servicedown" in named
-    unlisted = named - set(RELEASED_PAGES.read_text(encoding="utf-8").split())
-    assert not unlisted, f"add to {RELEASED_PAGES.name}: {sorted(unlisted)}"
+    named = {page for text in texts for page in OTHER_PAGE.findall(text)}
+    assert named
+    assert [page for page in named if not resolves(page, ROOT / "README.md")] == []
 
 
 def test_anchors_drop_punctuation_and_number_repeated_headings() -> None:

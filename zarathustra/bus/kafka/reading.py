@@ -34,7 +34,7 @@ async def iter_topic(access: BusAccess, topic: str) -> AsyncIterator[Delivery]:
 
 
 async def read_topic(access: BusAccess, topic: str) -> list[Delivery]:
-    """Return all current records of a topic as a list. Kept for programs written for 0.1.0."""
+    """Return all current records of a topic as a list."""
     return [delivery async for delivery in iter_topic(access, topic)]
 
 

@@ -71,8 +71,6 @@ FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT, DESK
 MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
 OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, *DESKS, abi.GATEWAYS)
-# Kept for callers of releases 0.1.0 to 0.3.0.
-REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name not in OPTIONAL_CONTRACTS)
 MAX_MARKET: Final = 255
 
 FIELDS: Final = (

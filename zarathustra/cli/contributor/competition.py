@@ -15,7 +15,8 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.entrant.entering import Entrant, Position
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.positions import Position
 from zarathustra.sdk.competitions.entrant.registration import EntryOptions, Registered, enter_competition
 from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.competitions.prizes import PrizeTerms, fetch_prize_terms

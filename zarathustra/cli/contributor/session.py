@@ -20,7 +20,6 @@ from zarathustra.core.formatting.dates import format_blocks, format_date
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.entrant.positions import Position, fetch_position
 from zarathustra.sdk.network.client import Client, open_client, open_reader
 from zarathustra.sdk.network.config import Network
@@ -29,6 +28,7 @@ from zarathustra.sdk.submissions.flow import Standing, fetch_standing
 from zarathustra.sdk.submissions.tickets import OpenTickets, Ticket, TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.system.config_folder import find_folder
 
 EXPLAIN_SECONDS: Final = 15.0
 GO_ON: Final = "zarathustra submission resume"

@@ -9,7 +9,7 @@ import click
 from zarathustra.cli.context import FILE
 from zarathustra.cli.owner.escrow import call_options, send_call
 from zarathustra.cli.owner.relayers import print_warning
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.formats.metadata import MAX_BYTES
 from zarathustra.sdk.publishing.announcements import link_forum, post_announcement
 from zarathustra.sdk.publishing.owner import change_metadata

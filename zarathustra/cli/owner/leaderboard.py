@@ -8,7 +8,7 @@ from zarathustra.cli.context import FILE, ID, echo_command_result, json_option, 
 from zarathustra.cli.running import read
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.types import ProjectId
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.sdk.competitions.leaderboard_rows import start_leaderboard
 from zarathustra.sdk.network.config import Network
 

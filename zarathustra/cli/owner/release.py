@@ -13,7 +13,7 @@ from zarathustra.core.competition import Competition
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.types import ProjectId
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.sdk.competitions.host.hosting import leave_test_set, release_test_set
 from zarathustra.sdk.network.config import Network
 

@@ -10,7 +10,8 @@ from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_command_result, json_option, network_option
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import write_file
 from zarathustra.sdk.audits.receipts import MAX_RECEIPT_BYTES, build_receipt, verify_receipt
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.network.config import Network

@@ -34,7 +34,6 @@ from zarathustra.datasets.tables.layout import (
     select_data,
 )
 from zarathustra.datasets.tables.table import Cell, RawTable, Request, clean_text, refuse
-from zarathustra.datasets.tables.table import find_column as find_column  # noqa: PLC0414  (it was defined here)
 
 DELIMITERS: Final = (",", ";", "\t", "|", " ")
 BLOCK_BYTES: Final = 1 << 20

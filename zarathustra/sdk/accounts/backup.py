@@ -18,7 +18,6 @@ from zarathustra.sdk.accounts.profiles import (
     Profile,
     add_network,
     change_config,
-    find_folder,
     load_config,
     select_profile,
     validate_name,
@@ -29,6 +28,7 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address
 from zarathustra.system.atomic_files import PRIVATE, create_file
+from zarathustra.system.config_folder import find_folder
 
 BACKUP_FILE: Final = "zarathustra-secret.txt"
 MAX_BACKUP_BYTES: Final = 8_192

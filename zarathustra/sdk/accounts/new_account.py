@@ -10,7 +10,6 @@ from zarathustra.sdk.accounts.profiles import (
     Config,
     Profile,
     change_config,
-    find_folder,
     load_profile,
     read_password_file,
     select_profile,
@@ -19,6 +18,7 @@ from zarathustra.sdk.accounts.profiles import (
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.system.atomic_files import PRIVATE, create_file
+from zarathustra.system.config_folder import find_folder
 
 
 def create_account(name: str | None = None, *, password_file: Path | None = None) -> Profile:

@@ -24,12 +24,13 @@ from zarathustra.core.config_files import decode_secret, decode_text, parse_toml
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
-from zarathustra.files.user_files import read_file, reserve_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import reserve_file
 from zarathustra.sdk.accounts.system_keyring import find_password
 from zarathustra.sdk.network.config import NetworkFile, dump_network, load_network_file
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore
 from zarathustra.system.atomic_files import lock_folder
-from zarathustra.system.config_folder import find_folder as find_folder  # noqa: PLC0414  (programs import it from here)
+from zarathustra.system.config_folder import find_folder
 
 MAX_CONFIG_BYTES: Final = 256 * 1024
 MAX_PASSWORD_BYTES: Final = 4096  # a wrong path may be a huge file

@@ -13,12 +13,13 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.relaying.codec import decode, encode
-from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_config, select_profile
+from zarathustra.sdk.accounts.profiles import Profile, load_config, select_profile
 from zarathustra.signing.join_codes import JoinCode, parse_join_link, parse_link_name
 from zarathustra.signing.keystore import find_address
 from zarathustra.system.atomic_files import PRIVATE, lock_folder, replace_file
+from zarathustra.system.config_folder import find_folder
 
 FILE_NAME: Final = "sign-ins.json"
 FORMAT: Final = "sign-ins/1"

@@ -19,17 +19,9 @@ from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Sender
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
-from zarathustra.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.administration.calls import PENDING, Administrator
 from zarathustra.sdk.network.client import log_intent
 from zarathustra.signing.keys import EcdsaSecretKey
-
-__all__ = [
-    "WriteFile",
-    "deploy_contracts",
-    "find_or_deploy_adapter",
-    "reserve_file",
-]  # 0.1.0 exported the last one here
 
 
 async def deploy_contracts(

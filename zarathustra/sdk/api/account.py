@@ -17,7 +17,7 @@ from zarathustra.sdk.accounts.backup import BACKUP_FILE, load_secret, save_profi
 from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.accounts.gasless import find_undelivered_prize, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.accounts.profiles import Profile, find_folder, is_account_named, load_profile
+from zarathustra.sdk.accounts.profiles import Profile, is_account_named, load_profile
 from zarathustra.sdk.accounts.rewards import Reward, fetch_withheld_rewards, release_due_rewards
 from zarathustra.sdk.accounts.sign_ins import begin_sign_in, find_class_profile, finish_sign_in
 from zarathustra.sdk.api.connection import Connection, run_sync
@@ -32,6 +32,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.account_secret import format_secret
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keystore import find_address
+from zarathustra.system.config_folder import find_folder
 
 if TYPE_CHECKING:
     from zarathustra.chain.sending.transactions import Signer

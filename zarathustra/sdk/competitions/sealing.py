@@ -14,7 +14,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.drafting.options import Secrets
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.files.arrays import decode_arrays, encode_data_set
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.formats.metadata import LeaderboardSplit
 from zarathustra.formats.preprocessing import Array
 from zarathustra.formats.release_key import find_key_pair

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.system.atomic_files import PRIVATE, replace_file

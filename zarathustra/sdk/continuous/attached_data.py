@@ -12,7 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import encode_data_set, to_array
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.public_rows import has_public_rows
 from zarathustra.scoring.owner_code.arrays import Array

@@ -12,11 +12,11 @@ from pathlib import Path
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid, ProjectId
-from zarathustra.files.user_files import read_file
-from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.files.reading import read_file
 from zarathustra.store.cid import canonical_cid
 from zarathustra.store.port import ArtefactReader
 from zarathustra.system.atomic_files import PRIVATE, replace_file
+from zarathustra.system.config_folder import find_folder
 
 
 class ChampionCopy:

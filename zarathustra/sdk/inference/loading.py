@@ -14,7 +14,8 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.drafting.tensors import INPUT
-from zarathustra.files.user_files import read_file, read_text
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import read_text
 from zarathustra.files.weights import read_base
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES

@@ -6,7 +6,8 @@ from typing import Final
 from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import write_file
 from zarathustra.runtime.network_file import (
     DEFAULT_ENGINES,
     DEVELOPMENT_CHAINS,

@@ -11,7 +11,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.core.ssrf import PRIVATE_RANGES
 from zarathustra.core.types import Address, OperatorId
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.formats.engines import list_known_engines
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.store.endpoints import is_loopback

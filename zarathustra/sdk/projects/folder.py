@@ -11,14 +11,8 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import (
-    LEADERBOARD_LABELS,
-    TEST_SET,
-    read_data_set,
-    read_file,
-    read_text,
-    write_file,
-)
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import LEADERBOARD_LABELS, TEST_SET, read_data_set, read_text, write_file
 from zarathustra.files.weights import encode_weights, read_base
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import IPFS, LINKED_FILES, link_preprocessing, set_link

@@ -11,7 +11,8 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.sdk.projects.champion_records import ChampionRecord
 from zarathustra.sdk.projects.folder import ARCHITECTURE, CHAMPION, EVALUATOR, PYTHON_EVALUATOR, UNFINISHED

@@ -12,7 +12,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
-from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, sign_in
 from zarathustra.sdk.projects.download import fetch_spec
@@ -26,6 +25,7 @@ from zarathustra.sdk.publishing.relayer_quotes import (
     fetch_quotes,
 )
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, retry
+from zarathustra.system.config_folder import find_folder
 from zarathustra.telemetry.user_warnings import warn_user
 
 REPORT_SECONDS: Final = 30.0  # the relayer's node may lag behind the owner's

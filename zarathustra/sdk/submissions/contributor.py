@@ -21,7 +21,6 @@ from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.turn import LAST_BLOCKS as LAST_BLOCKS  # noqa: PLC0414  (programs import it from here)
 from zarathustra.core.turn import Action
 from zarathustra.core.types import (
     ZERO_ADDRESS,
@@ -33,7 +32,7 @@ from zarathustra.core.types import (
     SubmissionIndex,
     Wei,
 )
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.files.weights import fit_submission
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.gateways.project_uploads import ProjectUploads

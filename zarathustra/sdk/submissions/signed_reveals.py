@@ -19,7 +19,8 @@ from zarathustra.core.digests import Domain, reveal_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Digest, EcdsaSignature, SubmissionIndex
-from zarathustra.files.user_files import read_file, read_text
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import read_text
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.contributor import show

@@ -12,7 +12,8 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays
 from zarathustra.files.arrays import map_array_file
-from zarathustra.files.user_files import read_file, translate_write_error, write_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import translate_write_error, write_file
 from zarathustra.formats.evaluators.data_set import EVALUATOR_9_DTYPES
 from zarathustra.formats.hosted_rows import MAX_INDEX_BYTES, HostedFile, HostedRows, Index, format_size, parse_index
 from zarathustra.formats.metadata import Metadata

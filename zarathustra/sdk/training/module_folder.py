@@ -16,7 +16,7 @@ from torch import nn
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.files.arrays import DATA, decode_arrays, encode_arrays
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import SAMPLE

@@ -19,8 +19,9 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.dates import LAST_SECOND, format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId, Wei
+from zarathustra.files.reading import read_file
 from zarathustra.files.saved_folders import SUBMIT_MODULE, explain_unusable_folder
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.archives import iter_members
 from zarathustra.formats.cap_texts import describe_cap
 from zarathustra.formats.gain_texts import write_goal_invitation

@@ -29,7 +29,8 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Micro
 from zarathustra.sdk.accounts.payment_journal import PaymentFolder
-from zarathustra.sdk.competitions.entrant.entering import Entrant, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import open_competition, release_test_set
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.gates import compute_data_digest

@@ -20,7 +20,7 @@ from zarathustra.core.types import Wei
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.competitions.entrant.entering import register
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import open_competition
 from zarathustra.sdk.submissions.retrying import Notice
 

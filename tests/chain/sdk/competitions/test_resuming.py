@@ -33,8 +33,10 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.sdk.competitions.entrant import entering
-from zarathustra.sdk.competitions.entrant.entering import GRACE_BLOCKS, Entrant, Position, register
+from zarathustra.sdk.competitions.entrant.entering import GRACE_BLOCKS, Entrant
 from zarathustra.sdk.competitions.entrant.entrant_warnings import fetch_weak_rules, find_missing_tickets
+from zarathustra.sdk.competitions.entrant.positions import Position
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.pacing import SlotTimer
 from zarathustra.sdk.submissions.contributor import create_ticket

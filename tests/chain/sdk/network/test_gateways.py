@@ -34,7 +34,8 @@ from zarathustra.operator.own_gateway import OwnGateway
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.competitions.entrant.claimant import CHECK_BLOCKS
-from zarathustra.sdk.competitions.entrant.entering import Entrant, register
+from zarathustra.sdk.competitions.entrant.entering import Entrant
+from zarathustra.sdk.competitions.entrant.registration import register
 from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, build_client, open_client, open_reader

@@ -17,11 +17,12 @@ from zarathustra.chain.nodes.rpc import Call
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
+from zarathustra.core.turn import LAST_BLOCKS
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.runtime.settings import Secret
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.pinning import PinningService
-from zarathustra.sdk.submissions.contributor import LAST_BLOCKS, commit, create_ticket, reveal, save_or_reuse_ticket
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, save_or_reuse_ticket
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -9,7 +9,7 @@ from typing import Any
 from click.testing import CliRunner
 
 from devnet.parts.anvil import Anvil
-from services.notifier.handlers import Notification, Notifier
+from services.notifier.handlers import Notifier
 from services.portal.pages.formatting import format_raw_score, format_step
 from tests.kit.chain.market import WORSE, TestMarket, Verdict, make_params
 from tests.kit.portal.live import open_live_site
@@ -18,6 +18,7 @@ from zarathustra.cli.main import cli
 from zarathustra.core.digests import Domain
 from zarathustra.core.timeline import Stage
 from zarathustra.core.types import Topic
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.store.memory import MemoryStore
 from zarathustra.telemetry.metrics import Metrics

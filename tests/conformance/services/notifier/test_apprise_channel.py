@@ -11,7 +11,6 @@ import pytest
 from aiohttp import web
 
 from services.notifier.apprise_channel import MAX_TEXT, AppriseChannel, join_texts
-from services.notifier.handlers import Notification
 from services.notifier.outbox import Message
 from services.notifier.rules import Channel
 from tests.kit.nginx import serve_nginx
@@ -21,6 +20,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.notifications.announce import BAD_URL, NO_APPRISE, REFUSED, announce
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 
 MESSAGE = Message(Notification("1", "Test", is_retracted=False, data={}), "Submission 2 is settled: IMPROVED. ✓")

@@ -16,7 +16,6 @@ from dataclasses import dataclass, field
 import pytest
 from aiohttp import web
 
-from services.notifier.handlers import Notification
 from tests.kit.store.hostile import (
     Behaviour,
     cut_short,
@@ -30,7 +29,7 @@ from tests.kit.waiting import within
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
-from zarathustra.runtime.notifications.webhook import Webhook, build_webhook_client
+from zarathustra.runtime.notifications.webhook import Notification, Webhook, build_webhook_client
 from zarathustra.runtime.settings import Secret
 
 KEY = bytes(range(32))

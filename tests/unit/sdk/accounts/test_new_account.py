@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.accounts.profiles import Config, Profile, find_folder, read_password_file, save_config
+from zarathustra.sdk.accounts.profiles import Config, Profile, read_password_file, save_config
 from zarathustra.signing.keystore import load_ecdsa_keystore
+from zarathustra.system.config_folder import find_folder
 
 
 @pytest.fixture(autouse=True)

@@ -15,7 +15,6 @@ from zarathustra.sdk.accounts.profiles import (
     Profile,
     add_network,
     change_config,
-    find_folder,
     load_config,
     load_profile,
     read_password,
@@ -32,6 +31,7 @@ from zarathustra.signing.keystore import (
     save_bls_keystore,
     save_ecdsa_keystore,
 )
+from zarathustra.system.config_folder import find_folder
 
 HOMELESS = "[profiles.a]\nnetwork = '~no-such-user/network.json'"
 DEVNET, MAINNET = Profile(Path("/devnet.json"), Path("/key.json")), Profile(Path("/mainnet.json"))

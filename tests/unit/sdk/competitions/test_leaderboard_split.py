@@ -11,7 +11,7 @@ from safetensors.numpy import load
 
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.splits import MAX_HIDDEN_ROWS, Split
+from zarathustra.datasets.splits import Split
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.splitting import split_rows
 from zarathustra.formats.metadata import parse_metadata
@@ -23,7 +23,7 @@ from zarathustra.store.unixfs import compute_cid
 
 def split(rows: int, keys: Any = None, *, classes: Any = None, outputs: int = 1, **options: Any) -> Split:
     chosen = Options(**{"deadline": 1, "prize": "1 ETH", **options})
-    return split_rows(np.arange(rows), keys, chosen, classes=classes, most=MAX_HIDDEN_ROWS, outputs=outputs)
+    return split_rows(np.arange(rows), keys, chosen, classes=classes, most=15_000, outputs=outputs)
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,6 @@ from pathlib import Path
 
 from services.notifier.announcements import WAIT_MS, Announcements
 from services.notifier.dispatch import NotificationDispatcher
-from services.notifier.handlers import Notification
 from services.notifier.outbox import Outbox, open_file
 from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
@@ -15,6 +14,7 @@ from tests.kit.posts import MARKUP, build_update
 from zarathustra.core import events
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.unixfs import compute_cid

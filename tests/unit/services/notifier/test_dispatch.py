@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from services.notifier.dispatch import POLL_SECONDS, NotificationDispatcher, OutboxSender
-from services.notifier.handlers import Notification
 from services.notifier.message_texts import NAMES
 from services.notifier.outbox import HOUR_MS, KEEP_MS, PATIENCE_MS, Message, Outbox, open_file
 from services.notifier.rules import Channel, Rule, Rules
@@ -29,6 +28,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Attempt, Micro, ProjectId, SubmissionIndex, TaskId, Wei
 from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 
 NOW_MS = 1_700_000_000_000

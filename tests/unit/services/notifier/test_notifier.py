@@ -8,7 +8,7 @@ from typing import Any, get_args
 
 import pytest
 
-from services.notifier.handlers import TELLING_MS, TOLD_FACTS, Notification, Notifier
+from services.notifier.handlers import TELLING_MS, TOLD_FACTS, Notifier
 from services.notifier.settings import Settings
 from services.notifier.wiring import open_webhook
 from tests.golden.make_wire import EXAMPLES
@@ -37,6 +37,7 @@ from zarathustra.core.types import (
     Topic,
 )
 from zarathustra.runtime.lifecycle import now_ms
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.records import build_record
 from zarathustra.runtime.settings import load_settings
 from zarathustra.signing.signer import EcdsaSigner

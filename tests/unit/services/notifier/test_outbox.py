@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from services.notifier.handlers import Notification
 from services.notifier.outbox import FIRST_DELAY_MS, HOUR_MS, KEEP_MS, VERSION, Message, Outbox, open_file
 from services.notifier.wiring import probe_file
 from tests.kit.full_disk import limit_files
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.notifications.webhook import Notification
 
 NOW_MS = 1_700_000_000_000
 

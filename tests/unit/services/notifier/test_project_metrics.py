@@ -6,7 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from services.notifier.dispatch import NotificationDispatcher
-from services.notifier.handlers import Notification
 from services.notifier.message_texts import NAMES
 from services.notifier.outbox import open_file
 from services.notifier.rules import Channel, Rule, Rules
@@ -16,6 +15,7 @@ from tests.kit.goals import score, write_evaluator
 from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import RewardRule
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 from zarathustra.store.memory import MemoryStore
 

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from services.notifier.dispatch import CATCH_UP_MS, NotificationDispatcher
-from services.notifier.handlers import Notification
 from services.notifier.history import restore_history
 from services.notifier.message_texts import REMINDER_NAMES
 from services.notifier.outbox import Outbox, open_file
@@ -39,6 +38,7 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.formats.metadata import set_host_grades
+from zarathustra.runtime.notifications.webhook import Notification
 from zarathustra.runtime.settings import Secret
 from zarathustra.store.memory import MemoryStore
 from zarathustra.wire.codec import encode, record_type

@@ -38,11 +38,8 @@ from zarathustra.sdk.competitions.entrant.entrant_warnings import (
     find_claim_without_ticket,
 )
 from zarathustra.sdk.competitions.entrant.local_models import LocalModels, build_missing_model_error
-from zarathustra.sdk.competitions.entrant.positions import Entries, fetch_entries
-from zarathustra.sdk.competitions.entrant.positions import Position as Position  # noqa: PLC0414  (released here)
-from zarathustra.sdk.competitions.entrant.positions import fetch_position as fetch_position  # noqa: PLC0414
+from zarathustra.sdk.competitions.entrant.positions import Entries, Position, fetch_entries
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
-from zarathustra.sdk.competitions.entrant.registration import register as register  # noqa: PLC0414
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.relayer_formats import fetch_objection_of_all
 from zarathustra.sdk.network.client import Client

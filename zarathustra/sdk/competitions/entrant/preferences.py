@@ -15,7 +15,7 @@ from zarathustra.core.competition.counting import Candidate
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, Micro, ProjectId
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.relaying.codec import decode, encode
 from zarathustra.relaying.messages import choose_sequence
 from zarathustra.sdk.network.client import Reader

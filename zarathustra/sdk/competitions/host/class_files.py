@@ -5,7 +5,8 @@ from pathlib import Path
 from typing import Final, cast
 
 from zarathustra.core.types import Cid, ProjectId
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
 from zarathustra.formats.spec import ProjectSpec

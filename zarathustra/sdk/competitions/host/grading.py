@@ -12,7 +12,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.files.user_files import read_file, write_file
+from zarathustra.files.reading import read_file
+from zarathustra.files.user_files import write_file
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.competitions.host.class_files import add_folder, fetch_class_spec
 from zarathustra.sdk.competitions.host.grades import Grade, fetch_grades

@@ -15,7 +15,6 @@ from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import RELEASE_KEY
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
-from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.host.releasing import Release
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
 from zarathustra.sdk.competitions.network_rules import count_open_blocks, get_newest_release
@@ -28,6 +27,7 @@ from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads, require_upload_format
+from zarathustra.system.config_folder import find_folder
 
 # The slowest link between operators that a large test set allows for
 OPERATOR_BYTES_PER_SECOND: Final = 10_000_000 // 8

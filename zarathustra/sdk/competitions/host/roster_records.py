@@ -13,10 +13,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.preprocessing import fold_text
-from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.host.roster_rows import Person
 from zarathustra.sdk.competitions.host.roster_tables import EMAIL
 from zarathustra.system.atomic_files import PRIVATE, replace_file
+from zarathustra.system.config_folder import find_folder
 
 FORMAT: Final = "roster-record/1"
 PARTIAL_FORMAT: Final = "roster-record/2"  # the same fields, for a record that lacks the first invitations

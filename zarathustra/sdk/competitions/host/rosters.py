@@ -7,7 +7,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.files.user_files import read_file
+from zarathustra.files.reading import read_file
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import fold_text
 from zarathustra.sdk.competitions.host.roster_keys import assign_keys, normalize_key

@@ -118,18 +118,14 @@ async def test_self_reported_score_is_no_grade(prepared, monkeypatch):
         assert (await fetch_grades(host, 1, ["Ada"]))[0].final_score is None
 
 
-async def test_only_a_class_with_current_relayers_gets_the_rule(prepared, monkeypatch):
-    contest = add_release_key(prepared)
+async def test_only_a_class_with_a_relayer_gets_the_rule(prepared):
+    contest, url = add_release_key(prepared), "http://127.0.0.1:1"
 
-    async def declare(terms, *urls):
+    def declare(terms, *urls):
         notices, project = [], LocalProject(contest.folder, contest.artefacts, terms)
-        declared = await declare_grading(project, replace(contest.reader.network, relayers=urls), notices.append)
+        declared = declare_grading(project, replace(contest.reader.network, relayers=urls), notices.append)
         return declared.spec.metadata.host_grades, len(notices)
 
-    async with run_relayer(contest) as running:
-        assert await declare(CLASS, running.url) == (True, 0)
-        assert await declare(INVITED, running.url) == (False, 0)
-        assert await declare(CLASS) == (False, 1)
-        monkeypatch.setattr("services.relayer.handlers.PROTOCOL", 3)
-        assert await declare(CLASS, running.url) == (False, 1)
-    assert await declare(CLASS, running.url) == (True, 1)  # it is down
+    assert declare(CLASS, url) == (True, 0)
+    assert declare(INVITED, url) == (False, 0)
+    assert declare(CLASS) == (False, 1)

@@ -121,7 +121,7 @@ async def find_project(owner: Client) -> ProjectId | None:
 async def publish_example(owner: Client, network: Network, *, attempt_blocks: int = ATTEMPT_BLOCKS) -> ProjectId:
     """Publish the project that `zarathustra project init` writes."""
     with tempfile.TemporaryDirectory() as name:
-        create_project(folder := Path(name), engines=network.engines, formats=network.formats)
+        create_project(folder := Path(name))
         artefacts, terms = load_artefacts(folder), load_terms(folder, await owner.reader.market.fetch_limits())
     return await publish_project(
         owner, artefacts, replace(terms, attempt_blocks=attempt_blocks, open_blocks=OPEN_BLOCKS)

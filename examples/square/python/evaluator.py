@@ -4,6 +4,9 @@
 
 import numpy as np
 
+from zarathustra.formats.versions import EVALUATOR_3  # declares the format: keep this line
+
+LEVEL = 0.001
 SAMPLES = 1024
 LOSS_RANGE = 4.0
 

@@ -16,7 +16,6 @@ from tests.kit.torch_models.packages import PACKAGED
 from zarathustra.converters import import_model
 from zarathustra.converters.onnx.table_packages import adapt_module
 from zarathustra.converters.onnx.torch_modules import ExportableCalls
-from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture, Output, parse_open_architecture
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
@@ -57,8 +56,8 @@ def export_model(name: str) -> Model:
             cast(Any, torch.onnx).export(module, (example,), file, opset_version=20, dynamo=False, **names)
     item, outputs = Input("x", shape[1:], has_tokens, VOCABULARY), [Output("y", tuple(module(x[:1]).shape[1:]))]
     if has_tokens or len(item.shape) == 3:
-        project = describe_pretrained_architecture(item, outputs, OPEN_FORMATS)
+        project = describe_pretrained_architecture(item, outputs)
     else:
-        project = describe_open_architecture([item], outputs, OPEN_FORMATS)
+        project = describe_open_architecture([item], outputs)
     imported = original if name in MODULES else None
     return Model(file.getvalue(), {"x": x.numpy()}, parse_open_architecture(project), imported)

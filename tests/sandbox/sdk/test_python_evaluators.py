@@ -10,7 +10,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation.preflight import (
     AMPLIFIES_ROUNDING,
@@ -33,7 +32,7 @@ CHAOTIC = b"""
 @pytest.fixture
 def job(tmp_path: Path) -> ScoringJob:
     """A scoring job for the project that `project init --python` creates, in the `evaluator/3` format."""
-    create_project(tmp_path, has_code=True, formats=[EVALUATOR_3])
+    create_project(tmp_path, has_code=True)
     files = load_artefacts(tmp_path)
     return ScoringJob(files.architecture, files.evaluator, files.parameters, MIN_ROUNDS, Seed(bytes(32)))
 

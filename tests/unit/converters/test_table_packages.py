@@ -11,7 +11,6 @@ from scipy.special import softmax
 from tests.kit.onnx_models import predict
 from zarathustra.converters import import_model
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, parse_open_architecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
@@ -29,7 +28,7 @@ NUMBERS, CODES = torch.tensor(ROWS[:, [0, 2]]), torch.tensor(ROWS[:, [1]]).long(
 def enter(model: Any, classes: tuple[str, ...] = ()) -> Any:
     """Return the values or probabilities that operators compute, under the default ceilings for 20 columns."""
     inputs, outputs = [Input("x", (20,), False)], [Output("y", (len(classes) or 1,))]
-    project = parse_open_architecture(describe_open_architecture(inputs, outputs, OPEN_FORMATS))
+    project = parse_open_architecture(describe_open_architecture(inputs, outputs))
     project = replace(project, inputs=(Input("x", (3,), False),))
     content = import_model(model, project, rows=ROWS, preprocessing=RawPreprocessing(COLUMNS, Target("y", classes)))
     found = predict(content, project, ROWS)

@@ -1,28 +1,18 @@
-"""Tests for turning a table into a publishable project: parsing, feature encoding and user-facing messages."""
+"""Tests for reading a table: parsing, feature encoding and user-facing messages."""
 
 import re
-import runpy
 from pathlib import Path
 
 import numpy as np
 import pyarrow as pa
 import pytest
-from click.testing import CliRunner
 from PIL import Image
 from pyarrow import parquet
 
-from tests.kit.scoring.engines import score_job
-from zarathustra.cli.owner.init import init
 from zarathustra.core.errors import Invalid
-from zarathustra.core.promotion import compute_gain, mean_score
-from zarathustra.core.types import Ppm, Seed
 from zarathustra.datasets.features import Features
 from zarathustra.kinds.fitting import build_features
 from zarathustra.kinds.loading import load_table
-from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
-from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.publishing.owner import check_artefacts
 
 ROWS = 400
 random = np.random.default_rng(1)
@@ -117,31 +107,7 @@ def test_parquet_and_arrays_read_as_the_same_table(tmp_path: Path) -> None:
         np.testing.assert_array_equal(build_features(load_table(tmp_path / name, "price")).inputs, plain.inputs)
 
 
-def test_table_project_is_publishable_and_its_script_trains_a_better_model(tmp_path: Path) -> None:
-    (tmp_path / "houses.csv").write_text(PLAIN)
-    ended = CliRunner().invoke(
-        init, [str(tmp_path / "new"), "--data", str(tmp_path / "houses.csv"), "--target", "price"]
-    )
-    assert ended.exit_code == 0, ended.output
-    assert "id (row numbers)" in ended.output
-    artefacts = load_artefacts(tmp_path / "new")
-    check_artefacts(artefacts, rounds=32)
-    recall = measure_memorization(artefacts, rounds=32)
-    assert recall
-    validate_memorization(recall)
-    script = tmp_path / "new" / "train.py"
-    script.write_text(script.read_text().replace("SECONDS = 30", "SECONDS = 2"))
-    runpy.run_path(str(script))
-    trained = (tmp_path / "new" / "model.safetensors").read_bytes()
-    champion, challenger = (
-        score_job(ScoringJob(artefacts.architecture, artefacts.evaluator, one, 32, Seed(bytes(32)), artefacts.data))
-        for one in (artefacts.parameters, trained)
-    )
-    assert mean_score(champion.scores) == pytest.approx(-1_000_000, rel=0.1)  # the baseline predicts the mean
-    assert compute_gain(champion, challenger, k=0, alpha_ppm=Ppm(10_000)).lower_bound > 0
-
-
-def test_image_project_has_one_class_per_folder(tmp_path: Path) -> None:
+def test_images_have_one_class_per_folder(tmp_path: Path) -> None:
     for name, grey in (("dark", 40), ("light", 200)):
         (tmp_path / "images" / name).mkdir(parents=True)
         for number in range(128):
@@ -150,6 +116,3 @@ def test_image_project_has_one_class_per_folder(tmp_path: Path) -> None:
     (tmp_path / "images" / "dark" / "._0.png").write_bytes(b"of macOS")
     found = build_features(load_table(tmp_path / "images", None))
     assert (found.inputs.shape, found.classes) == ((256, 1, 32, 16), ["dark", "light"])
-    ended = CliRunner().invoke(init, [str(tmp_path / "new"), "--data", str(tmp_path / "images")])
-    assert ended.exit_code == 0, ended.output
-    check_artefacts(load_artefacts(tmp_path / "new"), rounds=32)

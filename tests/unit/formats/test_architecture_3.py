@@ -9,11 +9,10 @@ import pytest
 from tests.kit.scoring.artefacts import node
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import FLOAT32, OPEN_FORMATS
+from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.nodes import GraphRules, Input, parse_nodes
 from zarathustra.formats.open_architecture import Output, encode_open_architecture, parse_open_architecture
 from zarathustra.formats.ops.open_ops import ARCHITECTURE_2_OPS, ARCHITECTURE_3_OPERATIONS, OPEN_OPERATIONS
-from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, upgrade_ops
 
 ENDS = [Input("x", (3,), False)], [Output("y", (1,))]
@@ -22,16 +21,11 @@ CONV = {**WINDOW, "dilation": [4], "in_channels": 4, "out_channels": 6}
 HIDDEN = {"input_size": 20, "hidden_size": 5}
 
 
-@pytest.mark.parametrize("formats", [OPEN_FORMATS[:1], OPEN_FORMATS])
-def test_new_project_needs_exactly_the_formats_of_its_network(formats: tuple[str, ...]) -> None:
-    raw = describe_open_architecture(*ENDS, formats)
+def test_new_project_allows_all_ops() -> None:
+    raw = describe_open_architecture(*ENDS)
 
-    assert (json.loads(raw)["format"], list_opt_ins(raw, b"")) == (formats[-1], ["float32", *formats])
-    assert ("Conv" in parse_open_architecture(raw).ops) is ("architecture/3" in formats)
-
-
-def test_caller_that_names_no_formats_gets_the_format_of_release_0_3_0() -> None:
-    assert json.loads(describe_open_architecture(*ENDS))["format"] == "architecture/2"
+    assert json.loads(raw)["format"] == "architecture/3"
+    assert parse_open_architecture(raw).ops == frozenset(OPEN_OPERATIONS)
 
 
 @pytest.mark.parametrize("op", ARCHITECTURE_3_OPERATIONS)
@@ -47,15 +41,15 @@ def test_architecture_2_cannot_list_a_later_op(op: str) -> None:
 def test_next_round_gets_later_ops_only_where_they_are_allowed() -> None:
     full, restricted = (encode_open_architecture(*ENDS, ops=ops) for ops in (ARCHITECTURE_2_OPS, ["Linear"]))
 
-    assert upgrade_ops(full, OPEN_FORMATS) == encode_open_architecture(*ENDS)
-    assert (upgrade_ops(full, OPEN_FORMATS[:1]), upgrade_ops(restricted, OPEN_FORMATS)) == (full, restricted)
+    assert upgrade_ops(full) == encode_open_architecture(*ENDS)
+    assert upgrade_ops(restricted) == restricted
 
 
 def test_next_round_changes_nothing_but_the_ops() -> None:
     raw = encode_open_architecture(*ENDS, max_bytes=999, max_work=9999, ops=ARCHITECTURE_2_OPS, batch_size=8)
     raw = raw.replace(b'"float32"', b'"float32-large"')
 
-    upgraded = parse_open_architecture(upgrade_ops(raw, OPEN_FORMATS))
+    upgraded = parse_open_architecture(upgrade_ops(raw))
     assert upgraded == replace(parse_open_architecture(raw), ops=frozenset(OPEN_OPERATIONS))
 
 

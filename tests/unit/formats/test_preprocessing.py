@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from tests.kit.public_rows import extract_public_rows_project
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.sources import Table
 from zarathustra.formats.metadata import parse_metadata
@@ -19,10 +20,8 @@ from zarathustra.formats.preprocessing import (
     list_features,
     parse_preprocessing,
 )
-from zarathustra.kinds.fitting import build_features, fit_features
+from zarathustra.kinds.fitting import fit_features
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.templates.folders import create_from_data
-from zarathustra.sdk.templates.public_rows import build_start
 from zarathustra.store.unixfs import compute_cid
 
 ROWS = 600
@@ -130,10 +129,10 @@ def test_malformed_preprocessing_file_is_rejected(change) -> None:
 
 
 def test_edited_preprocessing_file_is_linked_by_its_new_cid(tmp_path: Path) -> None:
-    start = build_start(build_features(Table({"a\x07\nb": COLUMNS["income"], "c": COLUMNS["price"]}, "c")), "c")
-    create_from_data(tmp_path, start.artefacts, start.rounds)
-    assert load_artefacts(tmp_path) == start.artefacts
-    edited = start.artefacts.preprocessing.replace(b'"a b"', b'"income"')
-    assert edited != start.artefacts.preprocessing
-    (tmp_path / "preprocessing.json").write_bytes(edited)
-    assert parse_metadata(load_artefacts(tmp_path).metadata).preprocessing_cid == compute_cid(edited)
+    folder = extract_public_rows_project(tmp_path, "table")
+    saved = load_artefacts(folder)
+    assert parse_metadata(saved.metadata).preprocessing_cid == compute_cid(saved.preprocessing)
+    edited = saved.preprocessing.replace(b'"size"', b'"floor area"')
+    assert edited != saved.preprocessing
+    (folder / "preprocessing.json").write_bytes(edited)
+    assert parse_metadata(load_artefacts(folder).metadata).preprocessing_cid == compute_cid(edited)

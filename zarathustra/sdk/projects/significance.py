@@ -1,23 +1,14 @@
-"""Sets a new project's significance level, the chance that a model wins by luck, and checks it against the reward."""
+"""Checks a new project's significance level, the chance that a model wins by luck, against its reward."""
 
-import re
 from decimal import Decimal
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.promotion import LEVEL, MIN_LEVEL
+from zarathustra.core.promotion import MIN_LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.core.rewards import compute_min_reward
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
-from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level, find_opt_in_format, has_goal
+from zarathustra.formats.versions import find_level, find_opt_in_format, has_goal
 from zarathustra.sdk.projects.definition import Terms
-
-
-def add_significance_level(evaluator: bytes, json_format: str = EVALUATOR_3) -> bytes:
-    """Upgrade a generated evaluator file to a format with a constant significance level, and set the default one."""
-    if not is_python(evaluator):
-        return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{json_format}",\n "level": {LEVEL},'.encode(), 1)
-    lines = f"{DECLARATION}  # declares the format: keep this line\n\nLEVEL = {LEVEL}\n"
-    return re.sub(rb"(?m)^(?=SAMPLES = )", lines.encode(), evaluator, count=1)
 
 
 def validate_level(evaluator: bytes, terms: Terms) -> None:

@@ -1,6 +1,6 @@
 """Builds the architecture file of a project that accepts any model within size and compute limits (ceilings)."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from math import ceil, prod
 from typing import Any, Final
@@ -9,7 +9,7 @@ from zarathustra.converters import describe_model, import_model
 from zarathustra.converters.outputs import Wanted
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Wei
-from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMATS, Input
+from zarathustra.formats.architecture import Input
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.model_file import read_graph
@@ -44,43 +44,28 @@ HEADROOM: Final = 2  # contributors may use at least this many times the size an
 
 
 def describe_open_architecture(
-    inputs: Sequence[Input],
-    outputs: Sequence[Output],
-    formats: Collection[str] = (),
-    *,
-    most: int = MAX_DEFAULT_WORK,
+    inputs: Sequence[Input], outputs: Sequence[Output], *, most: int = MAX_DEFAULT_WORK
 ) -> bytes:
-    """Return an open architecture file with the default limits, and all ops of the network's `formats`.
-
-    It is an `architecture/2` unless `formats` lists `architecture/3`. `max_work` grows with the inputs, up to `most`.
-    """
+    """Return an open architecture file with all ops and default limits. `max_work` grows with inputs, up to `most`."""
     least = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
     max_work = min(max(least, VALUE_WORK * sum(prod(item.shape) for item in inputs)), most)
-    return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work, ops=_list_ops(formats))
+    return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work)
 
 
-def describe_pretrained_architecture(
-    item: Input, outputs: Sequence[Output], formats: Collection[str] = OPEN_FORMATS
-) -> bytes:
+def describe_pretrained_architecture(item: Input, outputs: Sequence[Output]) -> bytes:
     """Return the open architecture file for token ids or pixels, with limits that fit small pretrained models."""
     if item.is_integer:
         max_work = item.shape[0] * (TOKEN_WORK + ATTENTION_WORK * item.shape[0])
     else:
         max_work = max(MIN_PHOTO_WORK, PIXEL_WORK * item.shape[1] * item.shape[2])
     max_work, size = _round_up(max_work, 1_000_000), PRETRAINED_BATCH_SIZE
-    return encode_open_architecture(
-        [item], outputs, max_bytes=PRETRAINED_BYTES, max_work=max_work, ops=_list_ops(formats), batch_size=size
-    )
+    return encode_open_architecture([item], outputs, max_bytes=PRETRAINED_BYTES, max_work=max_work, batch_size=size)
 
 
-def _list_ops(formats: Collection[str]) -> Collection[str]:
-    return OPEN_OPERATIONS if ARCHITECTURE_3 in formats else ARCHITECTURE_2_OPS
-
-
-def upgrade_ops(architecture: bytes, formats: Collection[str]) -> bytes:
-    """Allow the later ops of the network's `formats` in an open architecture, unless its owner restricted the ops."""
+def upgrade_ops(architecture: bytes) -> bytes:
+    """Allow all ops in an `architecture/2`, unless its owner restricted them. Other files are returned unchanged."""
     project = parse_any_architecture(architecture)
-    if not isinstance(project, OpenArchitecture) or project.ops != ARCHITECTURE_2_OPS or ARCHITECTURE_3 not in formats:
+    if not isinstance(project, OpenArchitecture) or project.ops != ARCHITECTURE_2_OPS:
         return architecture
     return _encode(replace(project, ops=frozenset(OPEN_OPERATIONS)))
 
@@ -92,15 +77,12 @@ def _encode(project: OpenArchitecture) -> bytes:
     )
 
 
-def import_for_generated_data(
-    model: Any, architecture: bytes, formats: Collection[str] = (), *, wanted: Wanted = None
-) -> tuple[bytes, bytes]:
+def import_for_generated_data(model: Any, architecture: bytes, *, wanted: Wanted = None) -> tuple[bytes, bytes]:
     """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
 
     `architecture` is the content of the owner's architecture file. If that file accepts any model (is "open"), it is
     returned unchanged. If it describes a fixed network, only its inputs and outputs are used. If it is empty, the
-    inputs and outputs are taken from the model. `formats` are those that the network's operators have enabled.
-    `wanted` is the `outputs` of `import_model`.
+    inputs and outputs are taken from the model. `wanted` is the `outputs` of `import_model`.
 
     Raises Invalid if the model is unsupported or does not fit.
     """
@@ -115,7 +97,7 @@ def import_for_generated_data(
         inputs, outputs = list(signature.inputs), [Output(*one) for one in signature.outputs.items()]
         if len(inputs) == len(outputs) == 1:  # the names in the example's evaluator
             inputs, outputs = [replace(inputs[0], id="x")], [replace(outputs[0], id="y")]
-    opened = describe_open_architecture(inputs, outputs, formats, most=MAX_GENERATED_WORK)
+    opened = describe_open_architecture(inputs, outputs, most=MAX_GENERATED_WORK)
     return import_own_model(model, opened, wanted=wanted)
 
 

@@ -38,7 +38,7 @@ async def test_api_publishes_commits_reveals_and_pays_inside_a_running_event_loo
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "home"))
     with run_network(anvil.url, tmp_path / "store") as file:
         owner, contributor = open_account(file, OWNER), open_account(file, CONTRIBUTOR)
-        create_project(Path("square"), engines=file.engines)
+        create_project(Path("square"))
         project = owner.publish("square")
         project.wait_until_open()
         entry = contributor.project(project.project_id)

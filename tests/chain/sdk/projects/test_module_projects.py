@@ -113,7 +113,7 @@ async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(m
 
 
 def test_stray_source_in_another_kind_of_project_is_not_published(tmp_path):
-    create_project(tmp_path, engines=["float32"])
+    create_project(tmp_path)
     before = load_artefacts(tmp_path)
     (tmp_path / "model.py").write_text("private")
     assert load_artefacts(tmp_path) == before

@@ -122,7 +122,7 @@ def test_init_warns_about_class_imbalance_and_duplicates(tmp_path: Path) -> None
 @pytest.mark.parametrize(
     "arguments, why",
     [
-        ("--group job", "--group needs a hidden test set"),
+        ("--group job", "--data needs a hidden test set"),
         ("--holdout 0.3", "--holdout needs a --deadline"),
         ("--holdout 0.3 --deadline 2020-01-01", "has already passed"),
         ("--holdout 0.3 --deadline 01/02/2090", "is not a date"),
@@ -134,10 +134,10 @@ def test_nonsensical_init_options_are_usage_errors(table: Path, tmp_path: Path, 
     assert (ended.exit_code, why in ended.stderr) == (2, True)
 
 
-def test_init_without_a_holdout_warns_that_test_rows_are_public(table: Path, tmp_path: Path) -> None:
-    ended = CliRunner().invoke(init, [str(tmp_path), "--data", str(table), "--target", "status", "--json"])
-    assert "are public" in ended.stderr
-    assert str(tmp_path / "preprocessing.json") in json.loads(ended.stdout)["files"]
+def test_init_without_a_holdout_is_refused(table: Path, tmp_path: Path) -> None:
+    ended = CliRunner().invoke(init, [str(tmp_path / "new"), "--data", str(table), "--target", "status"])
+    assert (ended.exit_code, "add --holdout 0.3" in ended.stderr) == (2, True)
+    assert not (tmp_path / "new").exists()
 
 
 @pytest.mark.parametrize(
@@ -215,7 +215,7 @@ def test_next_round_rejects_reused_rows(table: Path, draft: Draft, tmp_path: Pat
     new = write_credit_table(tmp_path / "new.csv", rows=1_000, seed=1)
     options = Options(deadline=1, holdout=0.6, time="day", engines=("exact", "float32"))
     second = init_next_round(tmp_path / "next", last, new, options)
-    assert [json.loads(one.artefacts.architecture)["engine"] for one in (draft, second)] == ["exact", "float32"]
+    assert json.loads(second.artefacts.architecture)["engine"] == "float32"
     validate_test_set(second.artefacts, second.test_set)
     assert second.notes["rows"] == "3,400 public, 600 hidden"
     description = json.loads(second.artefacts.metadata)["description"]

@@ -168,7 +168,7 @@ def test_next_round_adds_codes_for_new_categories_and_keeps_old_codes(draft: Dra
 
 
 def test_init_with_an_onnx_model_creates_an_open_architecture_example(tmp_path: Path) -> None:
-    create_project(tmp_path / "fixed", engines=("float32",))
+    create_project(tmp_path / "fixed")
     fixed = load_predictor(tmp_path / "fixed")
     (tmp_path / "model.onnx").write_bytes(export_network(fixed.architecture, fixed.tensors))
     arguments = ["init", str(tmp_path / "open"), "--model", str(tmp_path / "model.onnx")]
@@ -217,7 +217,7 @@ def test_probes_scale_the_output_of_a_model_without_tensors() -> None:
 def test_architecture_3_is_published_only_on_a_network_that_lists_it(
     draft: Draft, folder: Path, formats: tuple[str, ...]
 ) -> None:
-    artefacts = replace(draft.artefacts, architecture=upgrade_ops(draft.artefacts.architecture, OPEN_FORMATS))
+    artefacts = replace(draft.artefacts, architecture=upgrade_ops(draft.artefacts.architecture))
     (folder / "architecture.json").write_bytes(artefacts.architecture)
     file = NetworkFile(("http://node",), "http://store", build_record(), engines=("float32",), formats=formats)
     network, terms, missing = file.network, load_project(folder).terms, OPEN_FORMATS[len(formats) :][:1]

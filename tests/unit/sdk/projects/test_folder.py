@@ -1,5 +1,6 @@
 """Tests for creating and loading the project folder that `zarathustra project init` writes."""
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -8,11 +9,14 @@ from safetensors.numpy import load, save
 
 from tests.kit.scoring.artefacts import data_evaluator
 from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import LEVEL
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.sdk.projects.folder import BASE, DATA, EVALUATOR, INITIAL, METADATA, load_artefacts
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, find_format, find_level
+from zarathustra.kinds.text.model import describe_model
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, DATA, EVALUATOR, INITIAL, METADATA, load_artefacts
 from zarathustra.sdk.publishing.owner import check_artefacts
-from zarathustra.sdk.templates.folders import create_project
+from zarathustra.sdk.templates.folders import SCAFFOLD, create_project
 
 DROP_BOX = "https://drop.example.org"
 
@@ -26,15 +30,22 @@ def test_new_project_with_an_upload_service_is_publishable(tmp_path: Path) -> No
     assert parse_metadata((tmp_path / "without" / METADATA).read_bytes()).drop_box == ""
 
 
-@pytest.mark.parametrize(
-    ("engines", "expected"),
-    [(("cpu", "exact", "float32"), "float32"), (("cpu", "exact"), "exact"), (("cpu",), "cpu"), (None, "exact")],
-)
-def test_new_project_uses_the_best_engine_of_the_network(
-    tmp_path: Path, engines: tuple[str, ...] | None, expected: str
-) -> None:
-    create_project(tmp_path, engines=engines) if engines else create_project(tmp_path)
-    assert parse_architecture(load_artefacts(tmp_path).architecture).engine == expected
+@pytest.mark.parametrize(("named", "written"), [("exact", "float32"), ("exact-large", "float32-large")])
+def test_legacy_engine_of_a_custom_architecture_is_replaced(tmp_path: Path, named: str, written: str) -> None:
+    (own := tmp_path / "own.json").write_text((SCAFFOLD / ARCHITECTURE).read_text().replace("float32", named, 1))
+    create_project(tmp_path / "new", own)
+    artefacts = load_artefacts(tmp_path / "new")
+    assert (parse_architecture(artefacts.architecture).engine, find_format(artefacts.evaluator)) == (
+        written,
+        EVALUATOR_3,
+    )
+
+
+def test_language_model_gets_the_format_that_checks_causality(tmp_path: Path) -> None:
+    (own := tmp_path / "own.json").write_text(json.dumps(describe_model(16, 8)))
+    create_project(tmp_path / "new", own)
+    evaluator = (tmp_path / "new" / EVALUATOR).read_bytes()
+    assert (find_format(evaluator), find_level(evaluator)) == (EVALUATOR_4, LEVEL)
 
 
 def test_base_file_next_to_the_architecture_is_loaded_as_an_artefact(tmp_path: Path) -> None:
@@ -83,15 +94,3 @@ def test_invalid_upload_service_url_creates_no_files(tmp_path: Path, address: st
     with pytest.raises(Invalid):
         create_project(tmp_path / "new", drop_box=address)
     assert not (tmp_path / "new").exists()
-
-
-def test_create_project_warns_when_it_defaults_to_the_legacy_engine(tmp_path: Path) -> None:
-    with pytest.warns(UserWarning, match='defaults to the legacy engine "exact"') as caught:
-        create_project(tmp_path)
-    assert caught[0].filename == __file__
-
-
-@pytest.mark.filterwarnings("error::UserWarning")
-def test_create_project_does_not_warn_about_a_chosen_engine(tmp_path: Path) -> None:
-    create_project(tmp_path / "chosen", engines=("exact", "cpu"))
-    create_project(tmp_path / "custom", tmp_path / "chosen" / "architecture.json")

@@ -28,13 +28,10 @@ CONSTANT = evaluator(format=EVALUATOR_3)
 
 
 @pytest.mark.parametrize("has_code", [False, True])
-@pytest.mark.parametrize("formats", [(), (EVALUATOR_3,)])
-def test_new_project_uses_a_constant_significance_level_only_if_enabled(
-    tmp_path: Path, has_code: bool, formats: tuple[str, ...]
-) -> None:
-    create_project(tmp_path, has_code=has_code, formats=formats)
+def test_new_project_uses_a_constant_significance_level(tmp_path: Path, has_code: bool) -> None:
+    create_project(tmp_path, has_code=has_code)
     project = load_project(tmp_path)
-    assert find_level(project.artefacts.evaluator) == (LEVEL if formats else None)
+    assert find_level(project.artefacts.evaluator) == LEVEL
     assert project.terms.reward_rule is RewardRule.LINEAR
 
 

@@ -50,8 +50,8 @@ from zarathustra.sdk.competitions.creating.layout import Layout, lay_out_within_
 from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.evaluation.label_check import check_labels
 from zarathustra.sdk.projects.folder import locate_split_table, locate_test_set, require_empty
+from zarathustra.sdk.templates.descriptions import build_default_title, describe_inputs, describe_project
 from zarathustra.sdk.templates.folders import write_secret
-from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project
 
 __all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition", "write_draft"]
 

@@ -153,16 +153,16 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
     """Return the competition's architecture file, and the owner's converted model (empty if there is none)."""
     shape, classes, targets = training.inputs.shape[1:], len(fitted.target.classes), training.targets
     if options.model is None and not is_unscaled(fitted):
-        return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
+        return upgrade_engine(describe_network(shape, classes, is_competition=True)), b""
     output = (
         Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), measure_target_scale(targets))
     )
     kind = get_kind(fitted)
     item = Input(INPUT, shape, kind.vocabulary > 0, kind.vocabulary)
     if kind.has_pretrained_models:
-        architecture = describe_pretrained_architecture(item, [output], options.formats)
+        architecture = describe_pretrained_architecture(item, [output])
     else:
-        architecture = describe_open_architecture([item], [output], options.formats)
+        architecture = describe_open_architecture([item], [output])
     if options.model is None:
         return architecture, b""
     options.progress("importing your model")

@@ -92,7 +92,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     if not last.test_set:
         why = "the last round ended without a released test set, so it has no winner and no rows to pass on"
         raise Invalid(Reason.WRONG_PHASE, f"{why}: create a new competition from your data, without --after")
-    architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture, options.engines), options.formats)
+    architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture))
     last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     if isinstance(fitted, PredictionFiles):

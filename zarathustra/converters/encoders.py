@@ -57,7 +57,7 @@ def _find_vocabulary(source: str) -> dict[int, str]:
     """Return the tokens of the tokenizer at a model's origin, by id; empty if there is none or the hub is down."""
     from zarathustra.datasets.tokens import read_tokenizer  # pyarrow is slow to import
 
-    with suppress(Invalid, UnicodeDecodeError):
+    with suppress(Invalid):
         vocabulary = parse_tokenizer(read_tokenizer(Path(source)).decode()).get_vocab() if source else {}
         return {number: token for token, number in vocabulary.items()}
     return {}

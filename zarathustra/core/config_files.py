@@ -14,6 +14,8 @@ from collections.abc import Callable, Sequence
 from types import MappingProxyType
 from typing import Any, Final, NoReturn
 
+from zarathustra.core.decoding import decode_unicode
+
 MAX_NESTING: Final = 32  # levels of brackets; valid files have five
 
 # An unterminated string matches to the end of the file. Restarting the search at each quote would take quadratic time.
@@ -63,18 +65,11 @@ _PARSER_MESSAGES: Final = (
 
 
 def decode_text(raw: bytes) -> str:
-    """Decode a hand-edited file as UTF-8, UTF-16 or UTF-32. Raises ValueError with the position of an invalid byte.
+    """Decode a hand-edited file. Raises NotUnicodeError.
 
     A lone CR becomes LF, because parsers do not treat it as a line ending. Other line endings are kept.
     """
-    encoding = json.detect_encoding(raw)
-    try:
-        text = raw.decode(encoding)
-    except UnicodeDecodeError as error:
-        before = raw[: error.start].decode(encoding, errors="replace")
-        why = f"byte 0x{raw[error.start]:02x} is not valid {encoding.upper()}: save the file as UTF-8"
-        raise _error_at(before + "?", len(before), why) from None
-    return _LONE_RETURN.sub("\n", text)
+    return _LONE_RETURN.sub("\n", decode_unicode(raw))
 
 
 class FileSecret(str):
@@ -88,7 +83,7 @@ def decode_secret(raw: bytes) -> FileSecret:
 
     A file that contains only whitespace counts as empty. Errors never quote the content.
     """
-    text = raw.decode(json.detect_encoding(raw))
+    text = decode_unicode(raw)
     return FileSecret(text.strip("\r\n") if text.strip() else "")
 
 

@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from zarathustra.core.decoding import NotUnicodeError, count_line_breaks
 from zarathustra.datasets.sources import is_image_folder, is_parquet, parse_content
 from zarathustra.datasets.tables.arrow_files import iter_parquet, read_arrow
 from zarathustra.datasets.tables.table import RawTable, Request
@@ -21,7 +22,10 @@ class NeedsWholeTable(Exception):  # noqa: N818  (the user never sees it)
 
 
 def iter_batches(path: Path, batch_bytes: int = BATCH_BYTES) -> Iterator[ReadBatch]:
-    """Yield a function for each batch that splits it into cells. Both steps can raise NeedsWholeTable."""
+    """Yield a function for each batch that splits it into cells.
+
+    Both steps can raise NeedsWholeTable, and splitting raises NotUnicodeError with the line in the whole file.
+    """
     if is_parquet(path) and not is_image_folder(path):
         yield from (partial(read_arrow, table) for table in iter_parquet(path))
         return
@@ -32,7 +36,7 @@ def iter_batches(path: Path, batch_bytes: int = BATCH_BYTES) -> Iterator[ReadBat
             raise NeedsWholeTable
         while rows := _read_rows(file, batch_bytes):
             if re.search(rb"[^\r\n]", rows):
-                yield partial(_split_rows, header + rows, path)
+                yield partial(_split_rows, header + rows, path, file.tell() - len(rows))
 
 
 def _read_rows(file: BinaryIO, size: int) -> bytearray:
@@ -47,8 +51,23 @@ def _read_rows(file: BinaryIO, size: int) -> bytearray:
     return rows
 
 
-def _split_rows(content: bytes, path: Path, request: Request) -> RawTable:
-    raw = parse_content(content, request, path)
-    if raw.notes.keys() - {"short rows"}:  # the reader has guessed, such as an encoding, which must hold for all rows
+def _split_rows(content: bytes, path: Path, offset: int, request: Request) -> RawTable:
+    """Split the header and the rows that start at `offset` in the file."""
+    try:
+        raw = parse_content(content, request, path)
+    except NotUnicodeError as error:
+        # Reading the table whole would find the line too, but not if the file is too large for that.
+        skipped_lines = _count_lines(path, offset) - 1
+        raise NotUnicodeError(error.line + skipped_lines, error.encoding) from None
+    if raw.notes.keys() - {"short rows"}:  # the reader has guessed, such as a title row, which must hold for all rows
         raise NeedsWholeTable
     return raw
+
+
+def _count_lines(path: Path, end: int) -> int:
+    """Count the lines before a byte offset at which a line starts."""
+    count = 0
+    with path.open("rb") as file:
+        while file.tell() < end and (block := file.read(min(BATCH_BYTES, end - file.tell() - 1)) + file.readline()):
+            count += count_line_breaks(block)
+    return count

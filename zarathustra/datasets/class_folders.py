@@ -72,7 +72,8 @@ def _require_common_classes(folder: Path, folders: Sequence[tuple[str, ...]]) ->
 
 
 def _clean_class_name(name: str) -> str:
-    return clean_text(os.fsencode(name).decode(errors="replace"))
+    """Return a folder's name as text. Bytes that are not UTF-8 are escaped, so that different names stay different."""
+    return clean_text(os.fsencode(name).decode(errors="backslashreplace"))
 
 
 def list_empty_classes(others: Sequence[Path], classes: Mapping[Path, str]) -> set[str]:

@@ -11,13 +11,22 @@ from typing import Any, Final
 import pyarrow as pa
 from numpy.typing import NDArray
 
+from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.datasets.containers import DAMAGE, identify_zip, read_unpacked
 from zarathustra.datasets.tables import arrow_files
 from zarathustra.datasets.tables.cells import POINT
 from zarathustra.datasets.tables.columns import build_table, parse_columns
 from zarathustra.datasets.tables.csv_file import split_csv
 from zarathustra.datasets.tables.json_file import read_json
-from zarathustra.datasets.tables.table import Kind, RawTable, Request, Table, find_column, refuse
+from zarathustra.datasets.tables.table import (
+    Kind,
+    RawTable,
+    Request,
+    Table,
+    explain_encoding_error,
+    find_column,
+    refuse,
+)
 from zarathustra.datasets.tables.workbooks import read_workbook
 from zarathustra.files.reading import describe_content
 from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
@@ -154,7 +163,10 @@ def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTab
         raise refuse("the folder holds no Parquet files: name a table's file", path=path)
     if is_parquet(path):
         return arrow_files.read_parquet(path, request)
-    return parse_content(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
+    try:
+        return parse_content(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
+    except NotUnicodeError as error:
+        raise explain_encoding_error(error, path, is_table=True) from error
 
 
 def is_parquet(path: Path) -> bool:
@@ -166,7 +178,10 @@ def is_parquet(path: Path) -> bool:
 
 
 def parse_content(content: bytes, request: Request, path: Path) -> RawTable:
-    """Split the bytes of a table in any format into cells. `path` names it in errors."""
+    """Split the bytes of a table in any format into cells. `path` names it in errors.
+
+    Raises Invalid or NotUnicodeError.
+    """
     if re.match(rb"PAR1[^ -~]", content):
         return arrow_files.read_parquet(content, request)
     if content.startswith((b"ARROW1\0", b"FEA1\0", b"\xff\xff\xff\xff")):

@@ -15,12 +15,12 @@ from unicodedata import normalize
 import numpy as np
 from numpy.typing import NDArray
 
+from zarathustra.core.decoding import NotUnicodeError, convert_to_utf8, decode_leniently
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.containers import COMPRESSED_ENDINGS, read_unpacked
-from zarathustra.datasets.tables.csv_file import convert_to_utf8
-from zarathustra.datasets.tables.table import import_optional, refuse
+from zarathustra.datasets.tables.table import explain_encoding_error, import_optional, refuse
 from zarathustra.files.reading import describe_content, read_file
 from zarathustra.formats.preprocessing.sentences import parse_tokenizer
 from zarathustra.starter_kit.install_source import build_install_hint
@@ -57,18 +57,16 @@ def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
     Invalid(BAD_SETTING) if the package `tokenizers` is needed but not installed.
     """
     original = read_unpacked(corpus, max_bytes=4 * MAX_DATA_BYTES)
-    content, notes = convert_to_utf8(original)
-    if (
-        not content
-        or content.startswith((b"%PDF", b"version https://git-lfs"))
-        or 100 * content.count(0) > len(content)
-    ):
+    start = decode_leniently(original[:WINDOW])
+    if not start or start.startswith(("%PDF", "version https://git-lfs")) or 100 * start.count("\0") > len(start):
         found = describe_content(original[:WINDOW])
         raise refuse(
             f"expected a text, but found {found.replace('a text, such as a CSV table', 'binary data')}", path=corpus
         )
+    content = _convert_file(original, corpus)
     if tokenizer is None:
-        return Corpus(np.frombuffer(content, np.uint8), BYTES, len(content), b"", notes)
+        return Corpus(np.frombuffer(content, np.uint8), BYTES, len(content), b"", {})
+    notes: dict[str, str] = {}
     rules = read_tokenizer(tokenizer)
     encoder = load_tokenizer(rules)
     if settings := disable_lossy_settings(encoder):
@@ -89,7 +87,14 @@ def read_tokenizer(source: Path) -> bytes:
         source /= TOKENIZER_FILE
     elif not os.path.exists(source) and _HUB_NAME.fullmatch(source.as_posix()):
         source = _download_tokenizer(source.as_posix())
-    return convert_to_utf8(read_file(source, max_bytes=MAX_DATA_BYTES))[0]
+    return _convert_file(read_file(source, max_bytes=MAX_DATA_BYTES), source)
+
+
+def _convert_file(content: bytes, path: Path) -> bytes:
+    try:
+        return convert_to_utf8(content)
+    except NotUnicodeError as error:
+        raise explain_encoding_error(error, path) from error
 
 
 def _download_tokenizer(name: str) -> Path:

@@ -7,6 +7,7 @@ from tempfile import TemporaryFile
 from typing import Final
 
 from zarathustra.core.config_files import decode_text
+from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
@@ -21,14 +22,14 @@ WriteFile = Callable[[str | Content], None]
 
 
 def read_text(path: Path, *, max_bytes: int) -> str:
-    """Read a text file in any common encoding.
+    """Read a text file in UTF-8, UTF-16 or UTF-32.
 
     Raises Invalid(UNREADABLE) if it cannot be read or is not text, and Invalid(OVERSIZE) above `max_bytes`.
     """
     try:
         return decode_text(read_file(path, max_bytes=max_bytes))
-    except ValueError as error:
-        raise Invalid(Reason.UNREADABLE, f"the file is not text: {error}", path=path) from error
+    except NotUnicodeError as error:
+        raise Invalid(Reason.UNREADABLE, str(error), path=path).with_own_remedy() from error
 
 
 def read_parameters(path: Path) -> bytes:

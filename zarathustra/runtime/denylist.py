@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.settings import setting
@@ -55,7 +56,7 @@ def parse_denylist(text: str) -> Denylist:
             projects.add(int(project[1]))
         elif (file := _FILE.fullmatch(entry)) and (root := find_block_id(file[1])):
             files.add(root)
-        elif name := _NAME.fullmatch(entry):
+        elif (name := _NAME.fullmatch(entry)) and "\N{REPLACEMENT CHARACTER}" not in entry:
             names.add(name[1])
         elif entry:
             bad_lines.append(number)
@@ -98,12 +99,13 @@ class DenylistFile:
         status = self._path.stat()
         if (version := (status.st_ino, status.st_ctime_ns, status.st_size)) == self._version:
             return
-        found = parse_denylist(self._path.read_text("utf-8-sig", "replace"))
+        found = parse_denylist(decode_leniently(self._path.read_bytes()))
         self._denylist, self._version = found, version
         self._log.info("Denylist loaded", projects=len(found.projects), files=len(found.files), names=len(found.names))
         if found.bad_lines:
             self._log.error(
-                "Denylist lines are ignored: write `project ID`, `file CID` or `name NAME`", lines=found.bad_lines
+                "Denylist lines are ignored: write `project ID`, `file CID` or `name NAME`, in UTF-8",
+                lines=found.bad_lines,
             )
 
 

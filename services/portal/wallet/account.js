@@ -4,6 +4,7 @@ import { generatePrivateKey, privateKeyToAddress } from "viem/accounts";
 
 import * as session from "../pages/static/session.js";
 import { shorten } from "./chain.js";
+import { readText } from "./decoding.js";
 import { formatSecret, parseJoinCode, parseSecret } from "./secrets.js";
 import { download, openStorage } from "./tickets.js";
 
@@ -74,11 +75,6 @@ export async function signOut(dialog) {
   while (await dialog.choose(text, [["Download the backup", true], ["I have the backup", false]])) downloadBackup(account);
   session.deleteSecret(formatSecret(account.key));
   setVisitor("");
-}
-
-// PowerShell saves a command's output as UTF-16.
-async function readText(file) {
-  return (await file.slice(0, 1 << 16).text()).replaceAll("\0", "");
 }
 
 function store(key) {

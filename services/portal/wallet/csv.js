@@ -1,5 +1,6 @@
 // Splits a CSV file into named columns of clean text, as zarathustra/datasets/tables/csv_file.py does.
 import { isNumber } from "./cells.js";
+import { decodeLeniently, decodeUnicode } from "./decoding.js";
 import { cleanText, foldCase, quote, TRY_COMMAND_LINE } from "./texts.js";
 
 const DELIMITERS = [",", ";", "\t", "|", " "];
@@ -7,6 +8,7 @@ const MIN_UNIFORM = 0.8; // of the rows, for spaces to count as the delimiter
 const DECLARED_DELIMITER = /^"?sep=([,;\t|])"?[,;\t]*(?=\n)/i; // as Excel writes it
 const OTHER_FORMAT = /^(PK\x03\x04|PAR1|ARROW1|BZh|\x1f|\s*[[{]\s*["{[])|\0/;
 const TOTAL = /^(totals?|grand total|sum|average|summe|gesamt|somme|suma):*$/i;
+const EXCEL_ADVICE = 'In Excel, choose the file type "CSV UTF-8"';
 const HEAD_ROWS = 200; // searched for the header and the delimiter
 const MAX_FOOTER_ROWS = 10;
 const MAX_NAMES_SHOWN = 20;
@@ -15,8 +17,9 @@ const MAX_NAMES_SHOWN = 20;
 // The expected `names`, and the `ids` in the first needed column, help to recognize its header and its last rows.
 export function readTable(content, request) {
   const { needed, ids } = request;
-  const decoded = decode(content);
-  if (OTHER_FORMAT.test(decoded.slice(0, 1_000))) throw new Error(`this is not a CSV file: save it as CSV, ${TRY_COMMAND_LINE}`);
+  const beginning = decodeLeniently(content.subarray(0, 1_000));
+  if (OTHER_FORMAT.test(beginning)) throw new Error(`this is not a CSV file: save it as CSV, ${TRY_COMMAND_LINE}`);
+  const decoded = decodeUnicode(content, EXCEL_ADVICE).replace(/\r\n?/g, "\n");
   const text = decoded.replace(DECLARED_DELIMITER, "");
   const delimiter = DECLARED_DELIMITER.exec(decoded)?.[1] ?? chooseDelimiter(text, request);
   const all = repairHeader(readFilledRows(text, delimiter), request);
@@ -61,18 +64,6 @@ export function* splitRows(text, delimiter) {
     } while (text[position - 1] === delimiter);
     yield row;
   }
-}
-
-function decode(content) {
-  const [first, second] = content;
-  const encoding = first === 0xfe || first === 0 ? "utf-16be" : first === 0xff || second === 0 ? "utf-16le" : "utf-8";
-  let text;
-  try {
-    text = new TextDecoder(encoding, { fatal: true }).decode(content);
-  } catch {
-    text = new TextDecoder("windows-1252").decode(content);
-  }
-  return text.replace(/\r\n?/g, "\n");
 }
 
 function readFilledRows(text, delimiter, limit = Infinity) {

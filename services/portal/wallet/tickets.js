@@ -3,6 +3,8 @@
 // before anything is paid. Here, an "entry" is a ticket together with its commitment.
 import { concat, isHex, keccak256, pad, toHex } from "viem";
 
+import { readText } from "./decoding.js";
+
 const FORMAT = "ticket/1";
 const SALT_BYTES = 32;
 const COMMITMENT_TYPE =
@@ -64,7 +66,7 @@ export async function requireTicket({ wallet, dialog }, project, commitment) {
     return await read(openStorage().getItem(name));
   } catch {
     const text = `This browser does not have the ticket. Look for ${name} in your downloads, or in ~/.config/zarathustra/tickets.`;
-    return dialog.askForFile("Ticket file", { text, accept: ".json" }, async (file) => read(await file.text()));
+    return dialog.askForFile("Ticket file", { text, accept: ".json" }, async (file) => read(await readText(file)));
   }
 }
 

@@ -39,7 +39,7 @@ class School:
     def export(self) -> Path:
         """Write the roster in a new order, which `enrolled` then has too."""
         self.random.shuffle(self.enrolled)
-        with self.path.open("w", newline="", encoding=self.random.choice(("utf-8-sig", "cp1252"))) as file:
+        with self.path.open("w", newline="", encoding=self.random.choice(("utf-8-sig", "utf-16"))) as file:
             table = csv.writer(file, delimiter=self.random.choice(",;"))
             table.writerow(self.layout)
             for row, name in enumerate(self.enrolled, start=1):

@@ -16,8 +16,8 @@ def test_legacy_line_endings_separate_lines() -> None:
     assert decode_text(b"a\rb\r\nc") == "a\nb\r\nc"
 
 
-def test_legacy_code_page_is_rejected_with_the_position() -> None:
-    with pytest.raises(ValueError, match=r"line 2, column 3: byte 0xf6 .* save the file as UTF-8"):
+def test_legacy_code_page_is_rejected_with_the_line() -> None:
+    with pytest.raises(ValueError, match=r"line 2 is not valid UTF-8: save the file as UTF-8"):
         decode_text("a\nGrö".encode("cp1252"))
 
 

@@ -53,7 +53,7 @@ def test_pandas_csv_in_any_dialect_loads_with_the_same_values(tmp_path: Path, se
         decimal=str(random.choice(list(".,"))),
         quoting=int(random.choice([csv.QUOTE_MINIMAL, csv.QUOTE_ALL])),
         lineterminator=str(random.choice(["\n", "\r\n"])),
-        encoding=str(random.choice(["utf-8", "utf-8-sig", "utf-16", "utf-32", "cp1252"])),
+        encoding=str(random.choice(["utf-8", "utf-8-sig", "utf-16", "utf-32", "utf-16-be"])),
     )
     table = load_table(tmp_path / "table.csv", "y")
     for name in ("real", "whole", "y"):
@@ -244,3 +244,11 @@ def test_last_cell_of_a_long_column_can_decide_its_notation(
     tmp_path: Path, first: str, last: str, expected: list[float]
 ) -> None:
     np.testing.assert_array_equal(read_column(tmp_path, [first] * 500 + [last]).columns["x"][-2:], expected)
+
+
+@pytest.mark.parametrize("text", ["x,y\n1,a\n2,工業\n3,食業\n", '[{"y": "a"},\r\r{"y": "工業"}]'], ids=["CSV", "JSON"])
+def test_table_that_is_not_unicode_is_rejected_with_its_line(tmp_path: Path, text: str) -> None:
+    (tmp_path / "rows").write_bytes(text.encode("shift_jis"))
+
+    with pytest.raises(Invalid, match=r'line 3 is not valid UTF-8.*"CSV UTF-8".*rows'):
+        load_table(tmp_path / "rows", "y")

@@ -80,11 +80,15 @@ def test_non_contiguous_token_ids_fit_the_vocabulary(tmp_path: Path) -> None:
     assert load(tmp_path, b"b", tokenizer).vocabulary == 10
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32", "cp1252"])
-def test_text_in_any_encoding_loads_as_utf8_bytes(tmp_path: Path, encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32"])
+def test_text_in_any_unicode_encoding_loads_as_utf8_bytes(tmp_path: Path, encoding: str) -> None:
     corpus = load(tmp_path, gzip.compress("The föx\r\n".encode(encoding)), None)
     assert corpus.tokens.tobytes() == "The föx\r\n".encode()
-    assert ("encoding" in corpus.notes) == (encoding == "cp1252")
+
+
+def test_text_that_is_not_unicode_is_rejected_with_its_line(tmp_path: Path) -> None:
+    with pytest.raises(Invalid, match=r"line 2 is not valid UTF-8: save the file as UTF-8 \(path="):
+        load(tmp_path, "The\r\nföx".encode("cp1252"), None)
 
 
 @pytest.mark.parametrize("content, why", [(b"", "an empty file"), (b"%PDF-1.7", "a PDF"), (b"\x89PNG\0\0", "an image")])

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.runtime.denylist import DenylistFile, DenylistSettings, open_denylist, parse_denylist
+from zarathustra.runtime.denylist import Denylist, DenylistFile, DenylistSettings, open_denylist, parse_denylist
 from zarathustra.store.cid import BlockId, Codec
 from zarathustra.telemetry.metrics import Metrics
 
@@ -46,3 +46,11 @@ def test_metric_shows_typos_and_a_lost_file_until_they_are_fixed(tmp_path: Path)
 def test_shortened_address_and_quoted_name_are_reported_because_they_would_match_nobody() -> None:
     denylist = parse_denylist('name Rude Name # why\nname 0x12ab…34\nname "Rude"\nname Ann, Bob\nname')
     assert (denylist.names, denylist.bad_lines) == ({"Rude Name"}, (2, 3, 4, 5))
+
+
+def test_powershell_file_is_read_and_a_name_that_is_not_unicode_is_reported(tmp_path: Path) -> None:
+    (tmp_path / "wide").write_bytes("project 7\nname Zoë\n".encode("utf-16"))
+    (tmp_path / "ansi").write_bytes("project 7  # café\nname Zoë\n".encode("cp1252"))
+
+    assert DenylistFile(tmp_path / "wide").read() == Denylist(frozenset({7}), names=frozenset({"Zoë"}))
+    assert DenylistFile(tmp_path / "ansi").read() == Denylist(frozenset({7}), bad_lines=(2,))

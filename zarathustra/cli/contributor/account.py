@@ -34,6 +34,7 @@ from zarathustra.cli.history_gaps import build_gap_warning
 from zarathustra.cli.json_fields import add_amounts
 from zarathustra.cli.reader.config import IS_PRIVATE, NETWORK_SOURCE, NetworkSource, private_option
 from zarathustra.cli.running import act, read
+from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited, Withdrawn
 from zarathustra.core.formatting.amounts import ETH, Token
@@ -262,7 +263,7 @@ def _fetch_class_network(website: str, *, is_private: bool) -> NetworkFile:
 def _read_secret(prompt: str = "Secret") -> str:
     if sys.stdin.isatty():
         return ask_password(prompt)
-    return sys.stdin.buffer.read(MAX_BACKUP_BYTES).decode(errors="replace")
+    return decode_leniently(sys.stdin.buffer.read(MAX_BACKUP_BYTES))  # the secret has a checksum
 
 
 @account.command("set-name")

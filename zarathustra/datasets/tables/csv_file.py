@@ -1,15 +1,12 @@
-"""Splits CSV files into cells, whatever their encoding and delimiter.
+"""Splits CSV files into cells, whatever their delimiter.
 
 `pyarrow.csv` splits regular files. Python's `csv` takes over for the few that have rows of different lengths. Both let
 an unclosed quote swallow the rows below it, so quotes are checked first.
 """
 
-import codecs
 import csv
 import io
-import json
 import re
-from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -22,6 +19,7 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 from pyarrow import csv as arrow_csv
 
+from zarathustra.core.decoding import convert_to_utf8
 from zarathustra.datasets.tables.cells import MOST, POINT
 from zarathustra.datasets.tables.columns import build_table
 from zarathustra.datasets.tables.layout import (
@@ -65,9 +63,8 @@ def parse_csv(raw: bytes, target: str, *, decimal: str | None) -> tuple[dict[str
 
 
 def split_csv(content: bytes, request: Request) -> RawTable:
-    """Return the requested columns as strings. Raises Invalid(BAD_DATA) with the line that cannot be split."""
-    csv.field_size_limit(max(csv.field_size_limit(), MAX_CELL_BYTES))
-    content, notes = convert_to_utf8(content)
+    """Return the requested columns as strings. Raises NotUnicodeError, or Invalid(BAD_DATA) with the line."""
+    content = convert_to_utf8(content)
     sheet = _find_sheet(content, request)
     if sheet.delimiter == "\t" and _has_literal_quotes(content, len(sheet.names)):
         content = _QUOTED_CELL.sub(lambda cell: b'"%b"' % cell[0].replace(b'"', b'""'), content)
@@ -77,38 +74,28 @@ def split_csv(content: bytes, request: Request) -> RawTable:
     if not len(raw.lines):
         raise refuse("the table has no rows below the names of its columns")
     # A file with commas between its cells rarely has them in its numbers too.
-    raw = replace(raw, notes={**notes, **sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
+    raw = replace(raw, notes={**sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
     return select_data(raw, request)
 
 
-def convert_to_utf8(content: bytes) -> tuple[bytes, dict[str, str]]:
-    """Return a text in UTF-8 without a byte order mark, and a note if its encoding had to be guessed."""
-    encoding = json.detect_encoding(content)
-    try:
-        if encoding.startswith("utf-8"):
-            blocks = (content[start : start + BLOCK_BYTES] for start in range(0, len(content), BLOCK_BYTES))
-            deque(codecs.iterdecode(blocks, "utf-8"), maxlen=0)  # validates without a copy of the whole text
-            return content.removeprefix(codecs.BOM_UTF8), {}
-        return content.decode(encoding).encode(), {}
-    except UnicodeDecodeError as error:
-        if encoding != "utf-8":
-            raise refuse(f"the file begins as {encoding.upper()} but is damaged: save it again as UTF-8") from error
-    note = "read as Windows-1252, because it is not UTF-8. If letters look wrong, save it as UTF-8"
-    return content.decode("cp1252", errors="replace").encode(), {"encoding": note}
+def split_head(content: bytes, request: Request) -> tuple[str, list[Row]]:
+    """Guess the delimiter of a CSV file in UTF-8, and return it with the first rows that are not blank."""
+    csv.field_size_limit(max(csv.field_size_limit(), MAX_CELL_BYTES))
+    declared = re.match(rb'(?i)"?sep=([ -~\t])"?[,;\t]*[\r\n]', content)  # Excel's way to name the delimiter
+    skipped = 1 if declared else 0
+    delimiters = [declared[1].decode()] if declared else DELIMITERS
+    heads = {one: repair_header(_read_head(content, one, skipped), request) for one in delimiters}
+    delimiter = max(heads, key=lambda one: _score_delimiter(heads[one], request.needed, is_last_resort=one == " "))
+    return delimiter, heads[delimiter]
 
 
 def _find_sheet(content: bytes, request: Request) -> Sheet:
-    declared = re.match(rb'(?i)"?sep=([ -~\t])"?[,;\t]*[\r\n]', content)  # Excel's way to name the delimiter
-    skipped = 1 if declared else 0
-    needed, delimiters = request.needed, [declared[1].decode()] if declared else DELIMITERS
-    heads = {one: repair_header(_read_head(content, one, skipped), request) for one in delimiters}
-    delimiter = max(heads, key=lambda one: _score_delimiter(heads[one], needed, is_last_resort=one == " "))
-    rows = heads[delimiter]
+    delimiter, rows = split_head(content, request)
     if not rows:
         raise refuse("the file is empty")
-    start = find_header(rows, needed)
+    start = find_header(rows, request.needed)
     notes = {"above the names": f"{start} rows left out"} if start else {}
-    return Sheet(parse_header(rows[start], needed), rows[start:], delimiter, notes)
+    return Sheet(parse_header(rows[start], request.needed), rows[start:], delimiter, notes)
 
 
 def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:

@@ -8,19 +8,18 @@ from typing import Any
 
 import numpy as np
 
+from zarathustra.core.decoding import decode_unicode
 from zarathustra.datasets.tables.arrow_files import read_mapping
-from zarathustra.datasets.tables.csv_file import convert_to_utf8
 from zarathustra.datasets.tables.table import RawTable, Request, refuse
 
 
 def read_json(content: bytes, request: Request) -> RawTable:
     """Read a table; fields of nested objects become columns `name.field`. Raises Invalid(BAD_DATA) with the line."""
-    content, notes = convert_to_utf8(content)
-    documents = dict(_parse_documents(content.decode()))
+    documents = dict(_parse_documents(decode_unicode(content)))
     values = list(documents.values())
     raw = read_mapping(_find_columns(values[0]) if len(values) == 1 else _transpose(values), request)
     lines = raw.lines if len(values) == 1 else np.array(list(documents))
-    return replace(raw, lines=lines, notes={**notes, **raw.notes})
+    return replace(raw, lines=lines)
 
 
 def _parse_documents(text: str) -> Iterator[tuple[int, Any]]:

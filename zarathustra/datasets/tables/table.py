@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
+from pathlib import Path
 from typing import Any, Final, Literal, Self
 from unicodedata import normalize
 
@@ -12,6 +13,7 @@ import numpy as np
 import pyarrow as pa
 from numpy.typing import NDArray
 
+from zarathustra.core.decoding import EXCEL_ADVICE, NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.starter_kit.install_source import build_install_hint
@@ -171,6 +173,11 @@ def sample_row_mask(rows: int, limit: int) -> NDArray[np.bool_]:
 def refuse(why: str, **details: object) -> Invalid:
     """Build the Invalid(BAD_DATA) error for data that cannot be read. The caller raises it."""
     return Invalid(Reason.BAD_DATA, why, **details)
+
+
+def explain_encoding_error(error: NotUnicodeError, path: Path, *, is_table: bool = False) -> Invalid:
+    """Build the Invalid(BAD_DATA) error for a data file that is not Unicode. The caller raises it."""
+    return refuse(f"{error}. {EXCEL_ADVICE}" if is_table else str(error), path=path).with_own_remedy()
 
 
 def import_optional(module: str, purpose: str) -> Any:

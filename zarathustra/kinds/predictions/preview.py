@@ -1,11 +1,11 @@
 """Previews the files of a competition on predictions: the owner's archive and the sample submission."""
 
-import csv
-from contextlib import suppress
-from io import StringIO
-from itertools import islice
+from collections.abc import Sequence
 from typing import Final
 
+from zarathustra.core.decoding import decode_leniently
+from zarathustra.datasets.tables.csv_file import split_head
+from zarathustra.datasets.tables.table import Request
 from zarathustra.formats.archives import list_archive, read_member
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.preprocessing import PredictionFiles
@@ -21,15 +21,14 @@ MAX_TABLES: Final = 6
 HEAD_ROWS: Final = 5
 HEAD_BYTES: Final = 256 * 1024
 MAX_PARQUET_BYTES: Final = 32 * 1024 * 1024  # its index is at the end, so it has to be unpacked whole
-DELIMITERS: Final = ",;\t|"
 
 
 def preview_prediction_files(setup: PredictionFiles, archive: bytes, sample: bytes, evaluator: Evaluator) -> Preview:
     """List the owner's files, and show the first rows of their tables. Raises Invalid if the archive is damaged."""
     listed = sorted(list_archive(archive), key=lambda one: (one[0].count("/"), one[0])) if archive else []
     tables = [(name, size) for name, size in listed if name.lower().endswith((".csv", ".tsv", ".parquet"))]
-    heads = [_read_head(archive, name, size) for name, size in tables[:MAX_TABLES]]
-    heads.append(_parse_csv(SAMPLE_SUBMISSION, sample[:HEAD_BYTES]))
+    heads = [_read_head(archive, name, size, setup.id_columns) for name, size in tables[:MAX_TABLES]]
+    heads.append(_parse_csv(SAMPLE_SUBMISSION, sample[:HEAD_BYTES], setup.id_columns))
     figures = {"Files": f"{len(listed):,}"} if listed else {}
     return Preview(
         figures | {"Id column": shorten(", ".join(setup.id_columns)), "Target": shorten(", ".join(setup.target_names))},
@@ -40,22 +39,16 @@ def preview_prediction_files(setup: PredictionFiles, archive: bytes, sample: byt
     )
 
 
-def _read_head(archive: bytes, name: str, size: int) -> TableHead:
+def _read_head(archive: bytes, name: str, size: int, needed: Sequence[str]) -> TableHead:
     if not name.lower().endswith(".parquet"):
-        return _parse_csv(name, read_member(archive, name, HEAD_BYTES))
+        return _parse_csv(name, read_member(archive, name, HEAD_BYTES), needed)
     names, rows = read_parquet_head(read_member(archive, name, size) if size <= MAX_PARQUET_BYTES else b"", HEAD_ROWS)
     return _build_head(name, [list(names), *rows])
 
 
-def _parse_csv(name: str, start: bytes) -> TableHead:
-    is_utf16 = start.startswith((b"\xff\xfe", b"\xfe\xff"))
-    text = start.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
-    delimiter = max(DELIMITERS, key=text.partition("\n")[0].count)
-    rows: list[list[object]] = []
-    with suppress(csv.Error):
-        for row in islice(csv.reader(StringIO(text, newline=""), delimiter=delimiter), HEAD_ROWS + 1):
-            rows.append(list(row))
-    return _build_head(name, rows)
+def _parse_csv(name: str, start: bytes, needed: Sequence[str]) -> TableHead:
+    _, rows = split_head(decode_leniently(start).encode(), Request(needed))
+    return _build_head(name, [list(cells) for _, cells in rows[: HEAD_ROWS + 1]])
 
 
 def _build_head(name: str, rows: list[list[object]]) -> TableHead:

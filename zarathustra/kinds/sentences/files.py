@@ -7,16 +7,16 @@ from typing import Final
 
 import numpy as np
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.decoding import NotUnicodeError, decode_leniently, decode_unicode
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files
 from zarathustra.datasets.containers import read_unpacked
-from zarathustra.datasets.tables.csv_file import convert_to_utf8
-from zarathustra.datasets.tables.table import Table, clean_text, refuse
+from zarathustra.datasets.tables.table import Table, clean_text, explain_encoding_error, refuse
 from zarathustra.formats.preprocessing import TEXT, Array
 from zarathustra.kinds.images.files import IMAGE_ENDINGS
 
 ENDING: Final = ".txt"
+HEAD_BYTES: Final = 1 << 16  # from which other formats are recognized
 
 
 def is_text_folder(folder: Path) -> bool:
@@ -31,7 +31,7 @@ def load_text_table(folder: Path) -> Table:
     classes, notes = find_classes(folder, [path for path in files if path.suffix.lower() == ENDING])
     if others := [path for path in files if path.suffix.lower() != ENDING]:
         notes["not .txt"] = describe_skipped(folder, others)
-    texts = {path: read_text_file(path, notes) for path in classes}
+    texts = {path: read_text_file(path) for path in classes}
     if blank := [path for path, text in texts.items() if not text.strip()]:
         notes["empty"] = describe_skipped(folder, blank)
     kept = [path for path, text in texts.items() if text.strip()]
@@ -49,29 +49,26 @@ def load_text_files(folder: Path) -> tuple[Array, list[str]]:
     paths = [path for path in list_files(folder) if path.suffix.lower() == ENDING]
     if not paths:
         raise refuse(f"found no {ENDING} files", path=folder)
-    return _to_column([read_text_file(path, {}) for path in paths]), [
-        path.relative_to(folder).as_posix() for path in paths
-    ]
+    names = [path.relative_to(folder).as_posix() for path in paths]
+    return _to_column([read_text_file(path) for path in paths]), names
 
 
 def load_lines(path: Path) -> Array:
     """Read a text file with a sentence on each line. Only blank lines at the end are left out."""
-    text = read_text_file(path, {}).rstrip()
+    text = read_text_file(path).rstrip()
     return _to_column(re.split(r"\r\n?|\n", text) if text else [])
 
 
-def read_text_file(path: Path, notes: dict[str, str]) -> str:
-    """Read a text in any common encoding, and add a remark to `notes` if the encoding had to be guessed."""
+def read_text_file(path: Path) -> str:
+    """Read a plain text, compressed or not. Raises Invalid(BAD_DATA) for any other file."""
     raw = read_unpacked(path, max_bytes=MAX_DATA_BYTES)
-    try:
-        content, remarks = convert_to_utf8(raw)
-    except Invalid as error:
-        raise refuse(error.message, path=path) from error
-    if 100 * content.count(0) > len(content) or content.startswith((b"%PDF", b"{\\rtf")):
+    start = decode_leniently(raw[:HEAD_BYTES])
+    if 100 * start.count("\0") > len(start) or start.startswith(("%PDF", "{\\rtf")):
         raise refuse("this is not a plain text file: save it as UTF-8 text", path=path)
-    for topic, text in remarks.items():
-        notes.setdefault(topic, f"some files, such as {clean_text(path.name)!r}, are {text}")
-    return content.decode()
+    try:
+        return decode_unicode(raw)
+    except NotUnicodeError as error:
+        raise explain_encoding_error(error, path) from error
 
 
 def _to_column(texts: Sequence[str]) -> Array:

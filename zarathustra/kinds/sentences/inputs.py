@@ -49,5 +49,5 @@ def read_labelled_sentences(
 
 def _has_header(path: Path, column: str) -> bool:
     """Return whether a .txt file is a table, as spreadsheets save one: its first line then names the column."""
-    first = read_text_file(path, {}).lstrip().splitlines()[:1]
+    first = read_text_file(path).lstrip().splitlines()[:1]
     return any(fold_name(cell.strip('"')) == fold_name(column) for line in first for cell in line.split("\t"))

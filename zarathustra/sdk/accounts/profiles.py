@@ -21,6 +21,7 @@ from typing import Any, Final
 import tomli_w
 
 from zarathustra.core.config_files import decode_secret, decode_text, parse_toml, unquote
+from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
@@ -150,8 +151,10 @@ def read_password_file(path: Path) -> str:
     try:
         with path.open("rb") as file:
             password = decode_secret(file.read(MAX_PASSWORD_BYTES))
-    except (OSError, UnicodeDecodeError) as error:
+    except OSError as error:
         raise Invalid(Reason.BAD_SETTING, "cannot read the password file", path=path) from error
+    except NotUnicodeError as error:
+        raise Invalid(Reason.BAD_SETTING, f"cannot read the password file: {error}", path=path) from error
     if not password:  # a new key would be unprotected
         raise Invalid(Reason.BAD_SETTING, "the password file is empty", path=path)
     return password

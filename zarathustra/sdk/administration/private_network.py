@@ -14,6 +14,8 @@ from yarl import URL
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import ACCOUNTS, DAY_S, PLAIN_FIELDS, parse_parameters
+from zarathustra.core.config_files import decode_text
+from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import PRIVATE_RANGES, IpNetwork
@@ -91,11 +93,11 @@ class PrivateFolder(WebsiteFolder):
     def read(self, name: str) -> str | None:
         """Return a file's text, or None if it does not exist. Raises Invalid(BAD_SETTING)."""
         try:
-            return (self.path / name).read_text(encoding="utf-8-sig")
+            return decode_text((self.path / name).read_bytes()).replace("\r\n", "\n")
         except FileNotFoundError:
             return None
-        except UnicodeDecodeError as error:
-            raise Invalid(Reason.BAD_SETTING, f"{self.path / name} is not UTF-8 text") from error
+        except NotUnicodeError as error:
+            raise Invalid(Reason.BAD_SETTING, str(error), path=self.path / name) from error
 
     def read_variables(self) -> dict[str, str]:
         """Return the variables in `.env`. Raises Invalid(BAD_SETTING) if an essential one is missing."""

@@ -8,11 +8,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Final
 
+from zarathustra.core.decoding import NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.batches import BATCH_BYTES, NeedsWholeTable, ReadBatch, iter_batches
 from zarathustra.datasets.containers import DAMAGE
 from zarathustra.datasets.sources import is_parquet, parse_fitted_rows
-from zarathustra.datasets.tables.table import Request
+from zarathustra.datasets.tables.table import Request, explain_encoding_error
 from zarathustra.formats.preprocessing import Tabular, list_targets
 from zarathustra.kinds.table.category_counts import CategoryCounts, count_categories
 from zarathustra.kinds.table.ranges import check_notation, count_far, describe_far
@@ -45,6 +46,8 @@ def write_predictions(
         try:
             batches = _predict_batches(predictor, table, iter_batches(path, batch_bytes), keep)
             counts, far = _write_batches(batches, output)
+        except NotUnicodeError as error:
+            raise explain_encoding_error(error, path, is_table=True) from error
         except (NeedsWholeTable, Invalid, UnicodeError, *DAMAGE):
             output.seek(0)
             output.truncate()

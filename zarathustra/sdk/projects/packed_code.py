@@ -6,6 +6,7 @@ from importlib.metadata import distributions
 from pathlib import Path
 from typing import Final
 
+from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.packages.contents import Library, Packages, read_packages
@@ -152,7 +153,5 @@ def _read_installed(path: Path) -> bytes | None:
 
 def _read_text(packages: Packages, path: str) -> str:
     """Return a file's text, or "" if it is binary."""
-    content = packages.files[path].read()
-    if content.startswith((b"\xff\xfe", b"\xfe\xff")):
-        return content.decode("utf-16", errors="replace")
-    return "" if b"\0" in content else content.decode(errors="replace")
+    text = decode_leniently(packages.files[path].read())
+    return "" if "\0" in text else text

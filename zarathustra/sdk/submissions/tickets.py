@@ -25,6 +25,7 @@ from typing import Any, Final
 
 from zarathustra.chain.port import Deployment
 from zarathustra.core.config_files import parse_json
+from zarathustra.core.decoding import NotUnicodeError, decode_unicode
 from zarathustra.core.digests import commitment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -347,8 +348,8 @@ def load_ticket(path: Path) -> Ticket:
     try:
         if path.stat().st_size > MAX_TICKET_BYTES:
             raise Invalid(Reason.BAD_TICKET, "the file is too long for a ticket", path=path)
-        return parse_ticket(path.read_text(encoding="utf-8"))
-    except (OSError, UnicodeDecodeError) as error:
+        return parse_ticket(decode_unicode(path.read_bytes()))
+    except (OSError, NotUnicodeError) as error:
         raise Invalid(Reason.BAD_TICKET, "cannot read the ticket", path=path, error=error) from error
     except Invalid as error:
         raise Invalid(Reason.BAD_TICKET, error.message, path=path) from error

@@ -136,7 +136,8 @@ def vary_layout(table: pd.DataFrame) -> Iterator[bytes]:
     text = table.to_csv(index=False)
     header, *rows = text.splitlines(keepends=True)
     yield from (edit_cell(table, 0, one) for one in IDS)
-    yield from (text.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252"))
+    yield from (text.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-be"))
+    yield edit_cell(table, 0, "café").decode().encode("cp1252")
     for options in (
         {"sep": "\t"},
         {"sep": "|"},

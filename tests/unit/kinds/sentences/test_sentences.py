@@ -2,6 +2,7 @@
 
 import csv
 import json
+import os
 from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
@@ -156,9 +157,9 @@ def test_tab_separated_sentences_keep_their_quotes(quoting: int, tmp_path: Path)
     assert list(load_table(tmp_path / "rows.tsv", "label").columns["review"]) == texts
 
 
-def test_folder_of_text_files_is_read_in_any_encoding(tmp_path: Path) -> None:
+def test_folder_of_text_files_is_read_in_any_unicode_encoding(tmp_path: Path) -> None:
     files = {
-        "bad/1.txt": "stale\r\ncafé".encode("cp1252"),
+        "bad/1.txt": "stale\r\ncafé".encode("utf-8-sig"),
         "good/2.TXT": "très bon".encode("utf-16"),
         "bad/3.txt": b" ",
     }
@@ -169,7 +170,19 @@ def test_folder_of_text_files_is_read_in_any_encoding(tmp_path: Path) -> None:
     table = load_table(tmp_path, None)
 
     assert (list(table.columns["text"]), list(table.columns["class"])) == (["stale café", "très bon"], ["bad", "good"])
-    assert {"empty", "encoding", "not .txt", "without class"} <= table.notes.keys()
+    assert {"empty", "not .txt", "without class"} <= table.notes.keys()
+
+    (tmp_path / "train/bad/4.txt").write_bytes("stale\ncafé".encode("cp1252"))
+    with pytest.raises(Invalid, match=r"line 2 is not valid UTF-8.*4\.txt"):
+        load_table(tmp_path, None)
+
+
+def test_class_folders_whose_names_are_not_utf8_stay_apart(tmp_path: Path) -> None:
+    for name in ("工業", "食業"):
+        (folder := tmp_path / os.fsdecode(name.encode("shift_jis"))).mkdir()
+        (folder / "1.txt").write_text("a review")
+
+    assert len(set(load_table(tmp_path, None).columns["class"])) == 2
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ def list_keys(keyed):
     [
         ('"First name","Last name","ID number","Email address"\r\nZoë,Lee,007,zoe@example.org\r\n', "utf-8-sig", [ZOE]),
         ("Last Name\tFirst Name\tUsername\tStudent ID\tEmail\nLee\tZoë\tzl\t007\tzoe@example.org\n", "utf-16", [ZOE]),
-        ("sep=;\nKurs 7\n\nName;Vorname;Matrikelnummer;E-Mail\nLee;Zoë;007;zoe@example.org\n;;;\n", "cp1252", [ZOE]),
+        ("sep=;\nKurs 7\n\nName;Vorname;Matrikelnummer;E-Mail\nLee;Zoë;007;zoe@example.org\n;;;\n", "utf-8-sig", [ZOE]),
         ("Name,ID,Email,Section\nZoë Lee,007,zoe@example.org,A\nZoë Lee,007,zoe@example.org,B\n", "utf-8", [ZOE]),
         (
             'Student,ID,SIS User ID,Quiz\n,,,Muted\n  Points Possible,,,9\n"Lee, Zoë",1,007,\n"Student, Test",2,,\n',
@@ -40,7 +40,7 @@ def list_keys(keyed):
         ("Name\nLee, Zoë\nLee, Al\n", "utf-8", [Person("Lee, Zoë"), Person("Lee, Al")]),
         ("Lee, Zoë\n\nStudent\n", "utf-8", [Person("Lee, Zoë"), Person("Student")]),
         ("Al,Student\nBo,Student\n", "utf-8", [Person("Al,Student"), Person("Bo,Student")]),
-        ("Kurssi\nOpiskelija;Sähköposti\nZoë Lee;zoe@example.org\n", "cp1252", [Person(ZOE.name, "", ZOE.email)]),
+        ("Kurssi\nOpiskelija;Sähköposti\nZoë Lee;zoe@example.org\n", "utf-8-sig", [Person(ZOE.name, "", ZOE.email)]),
         ("Zoë Lee,zoe@example.org\n", "utf-8", [Person(ZOE.name, "", ZOE.email)]),
         ("University e-mail\nzoe@example.org\n", "utf-8", [Person(ZOE.email, "", ZOE.email)]),
     ],
@@ -120,10 +120,12 @@ def test_totals_and_preview_accounts_get_no_link(footer):
     assert keyed.warnings == [f"Line 4 is left out, because it names no student: {footer}"]
 
 
-@pytest.mark.parametrize(("name", "encoding", "shown"), [("Zoë", "cp1252", "Zoë"), ("Иван", "cp1251", "Èâàí")])
-def test_guessed_encoding_is_shown_with_its_result(name, encoding, shown):
-    assert f"gives {shown!r}" in read(f"Name\n{name}", encoding).warnings[0]
-    assert not read(f"Name\n{name}").warnings
+@pytest.mark.parametrize(("name", "encoding"), [("Zoë", "cp1252"), ("Иван", "cp1251")])
+def test_roster_that_is_not_unicode_is_rejected_with_its_line(tmp_path, name, encoding):
+    (tmp_path / "class.csv").write_bytes(f"Name\nAl\n{name}".encode(encoding))
+
+    with pytest.raises(Invalid, match=r'line 3 is not valid UTF-8.*"CSV UTF-8".*class\.csv'):
+        load_roster(tmp_path / "class.csv")
 
 
 @pytest.mark.parametrize(

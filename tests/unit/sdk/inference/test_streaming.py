@@ -77,18 +77,29 @@ def test_parquet_file_warns_of_a_lost_category_only_if_no_batch_has_it(tmp_path:
     [
         (HEADER + "1.234;north;01/02/2024;\n" * 30 + "0,5;north;01/02/2024;\n").encode(),
         (HEADER + ROWS + "1;north;01/13/2024;\n").encode(),
-        (HEADER + ROWS).encode() + "1;süd;01/02/2024;\n".encode("cp1252"),
         (HEADER + '1;north;01/02/2024;5" disk\n' + ROWS).encode(),
         ("Sales;;;\n" + HEADER + ROWS).encode(),
         (HEADER + ROWS).encode("utf-16"),
         gzip.compress((HEADER + ROWS).encode(), compresslevel=0, mtime=0),
     ],
-    ids=["late decimal comma", "late date order", "late encoding", "stray quote", "title", "UTF-16", "compressed"],
+    ids=["late decimal comma", "late date order", "stray quote", "title", "UTF-16", "compressed"],
 )
 def test_irregular_file_gets_the_same_predictions(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "new.csv").write_bytes(content)
 
     assert_same_as_whole(Predictor(*PARTS), tmp_path / "new.csv")
+
+
+@pytest.mark.parametrize("ending", ["\n", "\r\n"])
+@pytest.mark.parametrize("rows", [0, 30])
+def test_line_that_is_not_unicode_is_named_without_reading_the_file_whole(
+    tmp_path: Path, ending: str, rows: int
+) -> None:
+    before = "".join((HEADER + ROWS).splitlines(keepends=True)[: 1 + rows]).replace("\n", ending)
+    (tmp_path / "new.csv").write_bytes(before.encode() + ROWS.partition("\n")[2].encode("cp1252"))
+
+    with pytest.raises(Invalid, match=rf'line {rows + 2} is not valid UTF-8.*"CSV UTF-8".*new\.csv'):
+        write_predictions(BatchesOnly(*PARTS), tmp_path / "new.csv", BytesIO(), batch_bytes=200)
 
 
 @pytest.mark.parametrize(("cell", "error"), [("big", "line 52: 'big' is not a number"), ("5%", "mixes units")])

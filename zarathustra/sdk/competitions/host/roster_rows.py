@@ -55,7 +55,7 @@ class Roster:
 
 
 def parse_roster(raw: bytes) -> Roster:
-    """Parse a table, or else one name per line. Raises Invalid if the file is unreadable."""
+    """Parse a table, or else one name per line. Raises Invalid or NotUnicodeError if the file is unreadable."""
     text, warnings = decode_roster(raw)
     table, lines = find_table(text), list_lines(text)
     if table is None:

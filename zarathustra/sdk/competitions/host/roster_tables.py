@@ -1,9 +1,8 @@
-"""Finds the table in a roster file: its encoding, its delimiter, its header, and the columns that describe a person."""
+"""Finds the table in a roster file: its delimiter, its header, and the columns that describe a person."""
 
 import csv
 import re
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from io import StringIO
 from typing import Final
@@ -18,10 +17,6 @@ MAX_TITLE_LINES: Final = 10  # above the header
 NAME_PARTS: Final = 2  # a line such as "Lee, Zoë" is one name, and no row of a table
 DELIMITERS: Final = ",;\t"
 WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-GUESSED_ENCODING: Final = (
-    "The roster is not in UTF-8, so it is read as Windows-1252, which gives {examples}. If that looks wrong, save it "
-    "as CSV in UTF-8 before you send any links."
-)
 EMAIL: Final = re.compile(r"[^\s@,;<>]+@[^\s@,;<>]+\.[^\s@,;<>]+")
 # Each field's headings without case and punctuation. Join codes depend on the chosen column, so keep their order.
 HEADINGS: Final = {
@@ -68,20 +63,13 @@ class RosterTable:
 
 
 def decode_roster(raw: bytes) -> tuple[str, list[str]]:
-    """Return a roster as text, with warnings about unread sheets and a guessed encoding. Raises Invalid."""
+    """Return a roster as text, with warnings about unread sheets. Raises Invalid or NotUnicodeError."""
     if raw.startswith(WORKBOOKS):
         from zarathustra.datasets.tables.workbooks import convert_first_sheet  # pyarrow is slow to import
 
         text, other_sheets = convert_first_sheet(raw)
         return text, [f"The sheet {name!r} is left out, because only the first is read." for name in other_sheets]
-    with suppress(ValueError):
-        return decode_text(raw), []
-    try:
-        text = raw.decode("cp1252")  # Excel's plain CSV in western Europe and the Americas
-    except ValueError as error:
-        raise Invalid(Reason.UNREADABLE, "the roster has an unknown encoding: save it as CSV in UTF-8") from error
-    words = [word[:30] for word in re.split(r'[\s,;"]', text) if not word.isascii()]
-    return text, [GUESSED_ENCODING.format(examples=", ".join(map(repr, words[-3:])))] if words else []
+    return decode_text(raw), []
 
 
 def list_lines(text: str) -> dict[int, str]:

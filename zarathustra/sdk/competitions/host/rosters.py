@@ -5,6 +5,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Final
 
+from zarathustra.core.decoding import EXCEL_ADVICE, NotUnicodeError
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.reading import read_file
@@ -28,7 +29,7 @@ def load_roster(people: People) -> Roster:
     if isinstance(people, Roster):
         roster = people
     elif isinstance(people, PathLike) or (isinstance(people, str) and people.lower().endswith(SUFFIXES)):
-        roster = parse_roster(read_file(Path(people), max_bytes=MAX_ROSTER_BYTES))
+        roster = _read_roster(Path(people))
     elif isinstance(people, int):
         roster = Roster([Person(str(number)) for number in range(1, min(people, MAX_INVITATIONS + 1) + 1)])
     else:
@@ -38,6 +39,13 @@ def load_roster(people: People) -> Roster:
     if not 1 <= len(roster.people) <= MAX_INVITATIONS:
         raise Invalid(Reason.BAD_ARGUMENT, f"a roster has 1 to {MAX_INVITATIONS:,} people, one in each row")
     return roster
+
+
+def _read_roster(path: Path) -> Roster:
+    try:
+        return parse_roster(read_file(path, max_bytes=MAX_ROSTER_BYTES))
+    except NotUnicodeError as error:
+        raise Invalid(Reason.UNREADABLE, f"{error}. {EXCEL_ADVICE}", path=path).with_own_remedy() from error
 
 
 def list_people(people: People) -> list[Person]:

@@ -14,6 +14,7 @@ from safetensors.numpy import load, save
 
 from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.market import ETHER, TestMarket
+from tests.kit.saved_projects import write_project_without_a_goal
 from zarathustra import create_continuous
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.sdk.network.client import Client
@@ -29,11 +30,18 @@ LINE_TERMS = replace(TERMS, max_reward=ETHER // 4, budget=2 * ETHER)
 
 
 def build_artefacts(goal: float | None = GOAL) -> Artefacts:
-    return _create(goal)
+    """Return the project's files. Without a goal, they are those that an earlier release saved."""
+    return _load_saved() if goal is None else _create(goal)
 
 
 @cache
-def _create(goal: float | None) -> Artefacts:
+def _load_saved() -> Artefacts:
+    with TemporaryDirectory() as folder:
+        return load_artefacts(write_project_without_a_goal(Path(folder)))
+
+
+@cache
+def _create(goal: float) -> Artefacts:
     module = torch.nn.Linear(1, 1, bias=False)
     torch.nn.init.zeros_(module.weight)
     with TemporaryDirectory() as folder, patch.dict(os.environ, XDG_CONFIG_HOME=folder):

@@ -47,7 +47,7 @@ class Photos:
 
 def create(folder: Path, rows: int) -> None:
     torch.manual_seed(0)
-    zarathustra.create_competition(
+    zarathustra.create_module_competition(
         folder / "photos",
         Photos(0, rows),
         validation=Photos(10**8, 200),

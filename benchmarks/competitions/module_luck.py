@@ -97,7 +97,9 @@ def create(model: nn.Module, public: Sequence[Tensor], pool: Sequence[Tensor], m
     test = tuple(column[:rows] for column in pool)
     with TemporaryDirectory() as scratch:
         folder = Path(scratch, "clothes")
-        return zarathustra.create_competition(folder, public, test=test, module=model, metric=metric, deadline="1d")
+        return zarathustra.create_module_competition(
+            folder, public, test=test, module=model, metric=metric, deadline="1d"
+        )
 
 
 def add_noise(model: nn.Module, noise: float) -> dict[str, Tensor]:

@@ -49,4 +49,4 @@ def create(folder: Path, **changes: Any) -> Draft:
     defaults = {"data": build_rows(300, 0), "test": build_rows(1000, 1), "module": Classifier(), "prize": "1 ETH"}
     defaults |= {} if "loss" in changes else {"metric": "log-loss"}
     arguments: dict[str, Any] = {"deadline": "30d", **defaults, **changes}
-    return zarathustra.create_competition(folder, **arguments)
+    return zarathustra.create_module_competition(folder, **arguments)

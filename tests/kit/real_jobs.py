@@ -29,7 +29,7 @@ Rows = dict[str, Tensor]
 
 @dataclass(frozen=True)
 class Job:
-    """An owner's baseline, its rows, and the further arguments of `create_competition`."""
+    """An owner's baseline, its rows, and the further arguments of `create_module_competition`."""
 
     module: nn.Module
     train: Rows
@@ -39,7 +39,7 @@ class Job:
 
     def create(self, folder: Path) -> zarathustra.Draft:
         splits = {"validation": self.validation, "test": self.test}
-        return zarathustra.create_competition(
+        return zarathustra.create_module_competition(
             folder, self.train, module=self.module, prize="1 ETH", deadline="30d", **splits, **self.options
         )
 

@@ -9,7 +9,6 @@ import numpy as np
 import pandas as pd
 from onnxruntime import InferenceSession
 
-from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.creating.creation import Draft, Options, init_competition
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
@@ -49,7 +48,7 @@ class TableCompetition:
 
 def create(folder: Path, data: Any, **options: Any) -> TableCompetition:
     """Create a competition whose target is `y`. Its baseline is linear, which is fastest, unless you name another."""
-    defaults = {"deadline": 4_000_000_000, "target": "y", "baseline": "linear", "formats": OPT_IN_FORMATS}
+    defaults = {"deadline": 4_000_000_000, "target": "y", "baseline": "linear"}
     return TableCompetition(
         folder / "project", init_competition(folder / "project", data, Options(**defaults | options))
     )

@@ -20,8 +20,6 @@ from zarathustra.formats import metrics
 from zarathustra.formats.metadata import MAX_TITLE
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.formats.release_key import KeyPair, generate_key_pair
-from zarathustra.formats.versions import EVALUATOR_4
-from zarathustra.runtime.network_file import LEGACY_ENGINES
 from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
 
 # The values of --metric, and their names in an evaluator.
@@ -67,12 +65,10 @@ class Options:
     published as it is, `links` name more of it, and `model` is a table of the owner's predictions. With
     `is_predictions` alone, the data is one labelled table, from which the files and the solution are made.
 
-    `engines` lists the network's scoring engines. A fixed architecture uses the engine `float32` if that is listed.
-
     `prize` is an amount of `token`, such as "2 ETH". The winner gets its share `guaranteed` for any gain, and all of it
     for removing the share `full_gain` of the baseline's loss. Without a `prize`, only a proven gain is paid. `min_fee`
-    is the network's minimum fee in `token`, and `formats` are those that its operators have enabled. `licence` is that
-    of the winning model: by default Apache-2.0, or the last round's.
+    is the network's minimum fee in `token`. `licence` is that of the winning model: by default Apache-2.0, or the last
+    round's.
 
     With `is_invited`, entrants need a join code, and `entries` of their models count. Without a `prize`, that is a
     class, which pays nothing. `secrets` are random by default. `gas` is the network's gas price, if known.
@@ -105,8 +101,6 @@ class Options:
     licence: str | None = None
     token: Token = ETH
     min_fee: Wei = DeploymentParameters.coin_min_fee
-    formats: Sequence[str] = ()
-    engines: Sequence[str] = LEGACY_ENGINES
     block_seconds: float = ETHEREUM_BLOCK_SECONDS
     is_predictions: bool = False
     solution: Any = None
@@ -161,10 +155,6 @@ class Options:
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
-
-    def lacks_format(self, name: str) -> bool:
-        """Return whether the network is known to lack a format. Without a network, no evaluator format is listed."""
-        return EVALUATOR_4 in self.formats and name not in self.formats
 
     @property
     def takes_predictions(self) -> bool:

@@ -20,9 +20,7 @@ from zarathustra.datasets.tables.columns import encode_texts
 from zarathustra.datasets.tables.table import find_column
 from zarathustra.drafting.labels import select_known_rows
 from zarathustra.drafting.options import Options
-from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, Columns, fold_text, is_present
-from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_6
 
 
 def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
@@ -67,7 +65,7 @@ def split_rows(
     key, left_out = str(options.group or options.time), dict[str, str]()
     known = rows if keys is None else select_known_rows(rows, is_present(keys[rows]), key, left_out)
     minimums = options.minimums
-    min_rows, spare = _choose_min_hidden_rows(len(known), options), minimums.training_rows if is_first else 0
+    min_rows, spare = options.min_hidden_rows, minimums.training_rows if is_first else 0
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=spare, min_rows=min_rows)
     if keys is None:
         split = split_at_random(rows, classes, count, seed=seed)
@@ -87,12 +85,6 @@ def split_rows(
         return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, **by_key)
     labels = None if classes is None else classes[np.searchsorted(rows, split.public)]
     return set_aside_leaderboard(split, outputs=outputs, minimums=minimums, classes=labels)
-
-
-def _choose_min_hidden_rows(rows: int, options: Options) -> int:
-    """Return the size of the smallest test set. A class hides more rows if its network could not score it otherwise."""
-    is_old_network = EVALUATOR_4 in options.formats and EVALUATOR_6 not in options.formats
-    return MIN_ROWS if is_old_network and rows >= 2 * MIN_ROWS else options.min_hidden_rows
 
 
 def require_training_rows(split: Split, min_rows: int = MIN_TRAINING_ROWS) -> None:

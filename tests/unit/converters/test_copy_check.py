@@ -243,7 +243,9 @@ def evaluate(model, rng):
 
 def create_competition(module, folder):
     train, test = ({"x": x, "y": x.sum(1)} for x in (ROWS[:50], ROWS[50:]))
-    zarathustra.create_competition(folder / "new", train, test=test, module=module, metric="rmse", deadline="30d")
+    zarathustra.create_module_competition(
+        folder / "new", train, test=test, module=module, metric="rmse", deadline="30d"
+    )
 
 
 def create_continuous(module, folder, source=GENERATE, metric="mse"):

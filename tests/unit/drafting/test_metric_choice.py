@@ -10,7 +10,6 @@ from zarathustra.drafting.metric_choice import choose_scoring
 from zarathustra.formats.preprocessing import Target
 
 PRICES = np.array([3.0, 1.0, 2.0])
-NEW = {"format": "evaluator/4"}
 
 
 def choose(metric: str | None, classes: tuple[str, ...] = (), targets: Any = PRICES, **changes: Any) -> dict[str, Any]:
@@ -18,12 +17,12 @@ def choose(metric: str | None, classes: tuple[str, ...] = (), targets: Any = PRI
     return choose_scoring(Target("y", classes), np.arange(len(classes)) if classes else targets, **options)
 
 
-def test_new_format_is_used_only_where_it_is_needed() -> None:
+def test_evaluator_gets_only_the_keys_that_its_metric_needs() -> None:
     assert choose(None) == {"metric": "rmse"}
     assert choose("log-loss", ("a", "b")) == {"metric": "cross_entropy"}
-    assert choose("rmsle") == NEW | {"metric": "rmsle"}
-    assert choose("mae", targets=np.eye(3), weight="w") == NEW | {"metric": "mae", "targets": 3, "weight": "w"}
-    assert choose("quadratic-kappa", ("2", "9", "10")) == NEW | {"metric": "quadratic_kappa"}
+    assert choose("rmsle") == {"metric": "rmsle"}
+    assert choose("mae", targets=np.eye(3), weight="w") == {"metric": "mae", "targets": 3, "weight": "w"}
+    assert choose("quadratic-kappa", ("2", "9", "10")) == {"metric": "quadratic_kappa"}
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ class NetworkCandidates:
     def __init__(self, problem: Problem, progress: Progress) -> None:
         self._problem = problem
         classes = len(problem.preprocessing.target.classes)
-        network = describe_network(problem.inputs.shape[1:], classes, is_competition=True)
+        network = describe_network(problem.inputs.shape[1:], classes)
         architecture = parse_architecture(network)
         self._head = [node for node in architecture.nodes if node.op == "Linear"]
         self._widths = [node.cost.shape[-1] for node in self._head]

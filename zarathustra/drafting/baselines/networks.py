@@ -10,12 +10,12 @@ from numpy.typing import NDArray
 from safetensors.numpy import save
 
 from zarathustra.drafting.tensors import INPUT
-from zarathustra.formats.architecture import EXACT, FORMAT, parse_architecture
+from zarathustra.formats.architecture import FLOAT32, FORMAT, parse_architecture
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.strict_json import encode_document
 
-HIDDEN: Final = 64
-COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
+IMAGE_HIDDEN: Final = 64
+TABLE_HIDDEN: Final = 128  # room for entrants to improve on the baseline
 CHANNELS: Final = (16, 32)  # output channels of each convolution
 OUTPUT: Final = "y"
 Layer = tuple[str, Mapping[str, int]]
@@ -23,18 +23,12 @@ Layer = tuple[str, Mapping[str, int]]
 ONES: Final = ("weight", "running_var")  # 1-D tensors with these names belong to normalization layers, and start at 1
 
 
-def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool = False) -> bytes:
+def describe_network(shape: Sequence[int], classes: int) -> bytes:
     """Return an architecture: an MLP with two hidden layers for a table, a CNN with two convolutions for images."""
     outputs = classes or 1
-    hidden, activation = HIDDEN, "SiLU"
     # scikit-learn can train ReLU networks, and two ReLU units per output can represent a linear model.
-    if is_competition:
-        hidden, activation = max(COMPETITION_HIDDEN if len(shape) == 1 else HIDDEN, 2 * outputs), "ReLU"
-    layers = (
-        _list_dense_layers(shape[0], hidden, activation)
-        if len(shape) == 1
-        else _list_convolutions(*shape, hidden=hidden)
-    )
+    hidden = max(TABLE_HIDDEN if len(shape) == 1 else IMAGE_HIDDEN, 2 * outputs)
+    layers = _list_dense_layers(shape[0], hidden) if len(shape) == 1 else _list_convolutions(*shape, hidden=hidden)
     layers = [*layers, ("Linear", {"in_features": hidden, "out_features": outputs})]
     names = [INPUT, *(f"{op.lower()}{place}" for place, (op, _) in enumerate(layers[:-1], start=1)), OUTPUT]
     nodes = [
@@ -42,14 +36,14 @@ def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool
         for place, (op, arguments) in enumerate(layers, start=1)
     ]
     inputs = [{"id": INPUT, "shape": list(shape)}]
-    return encode_document({"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]})
+    return encode_document({"format": FORMAT, "engine": FLOAT32, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]})
 
 
-def _list_dense_layers(columns: int, hidden: int, activation: str) -> list[Layer]:
+def _list_dense_layers(columns: int, hidden: int) -> list[Layer]:
     return [
         layer
         for before, after in pairwise((columns, hidden, hidden))
-        for layer in (("Linear", {"in_features": before, "out_features": after}), (activation, {}))
+        for layer in (("Linear", {"in_features": before, "out_features": after}), ("ReLU", {}))
     ]
 
 

@@ -16,7 +16,6 @@ from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, TextPreprocessing
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.kinds.text.baseline import build_bigram_baseline
 from zarathustra.kinds.text.model import (
     INPUT,
@@ -48,8 +47,6 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
     fitted = choose_sequence_length(text, min(options.holdout, 1 - options.holdout), sequences=MIN_ROWS + 1)
     architecture = encode_document(describe_model(fitted.vocabulary, fitted.length))
     evaluator = describe_scoring(INPUT, {"stream": True}, build_metric_fields(text))
-    if EVALUATOR_4 in options.formats:  # its operators check that the model is causal
-        evaluator["format"] = EVALUATOR_4
     rows = (text.tokens.size - 2) // fitted.length
     allowed = count_scorable_rows(architecture, evaluator, rows=MIN_ROWS, row_bytes=4 * fitted.length)
     public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)

@@ -1,6 +1,5 @@
 """Divides the test rows, scores the owner's module on the hidden ones, and encodes the competition's files."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
@@ -17,7 +16,6 @@ from zarathustra.files.arrays import EVALUATOR_9_DATA, encode_arrays
 from zarathustra.formats.preprocessing import Array
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.formats.versions import EVALUATOR_9, EVALUATOR_11, upgrade_format
 from zarathustra.sdk.competitions.creating.drafts import set_gain_rule
 from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION
 from zarathustra.sdk.module_competitions import metric_keys, scoring
@@ -36,7 +34,6 @@ from zarathustra.sdk.module_competitions.rows import Rows
 from zarathustra.sdk.module_competitions.targets import describe_classes
 
 MORE_LABELS: Final = "add test rows with other labels, or choose another metric"
-NEEDS_EVALUATOR_11: Final = f"{EVALUATOR_11}, which the network's operators must have enabled"
 
 
 def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: bytes) -> Parts:
@@ -45,7 +42,7 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
     division = divide_rows(pipeline, rows, evaluator, options, ordered=job.module_options.ordered, outputs=job.width)
     about_loss = _check_loss(job, rows)
     fit = fit_to_budget(converted.architecture, evaluator, division, options)
-    fit, counting = _settle_labels(job, fit, division.leaderboard)
+    fit, counting = _settle_labels(job, fit)
     training, test_set = _encode(pipeline, fit.public), _encode(pipeline, fit.hidden)
 
     options.progress("scoring it in torch")
@@ -58,7 +55,6 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
 
     labels = fit.hidden[pipeline.targets[0]]
     muting_gain, about_muting = _measure_muting(job, spec, fit.hidden, outputs)
-    by_column = metric_keys.check_scoring_by_column(spec.evaluator.goals[0], job.layout, job.module_options)
     notes = _describe_labels(job, spec, labels) | _count_parts(rows, fit) | _describe_score(job, spec, scores, in_torch)
     return Parts(
         architecture=fit.architecture,
@@ -71,41 +67,22 @@ def score_baseline(job: Job, rows: Rows, converted: ConvertedModule, metadata: b
         test_set=test_set,
         validation=Validation(test_set.rows, {OWN: scores}, OWN, is_on_test_set=True),
         notes={**fit.notes, **notes, **counting.notes, **about_muting, **rows.notes, **division.notes},
-        warnings=[*division.warnings, *about_loss, *doubts, *by_column, *counting.warnings],
+        warnings=[*division.warnings, *about_loss, *doubts, *counting.warnings],
         muting_gain=muting_gain,
         leaderboard=_to_leaderboard(pipeline, division.leaderboard),
     )
 
 
-def _settle_labels(job: Job, fit: Fit, leaderboard: Arrays | None) -> tuple[Fit, Counting]:
-    """Fix which classes or tags count, and choose the oldest format that can score them in all three files."""
-    pipeline, options = job.pipeline, job.options
+def _settle_labels(job: Job, fit: Fit) -> tuple[Fit, Counting]:
+    """Fix which classes or tags count. Raises Invalid if the hidden rows do not define the metric."""
+    pipeline = job.pipeline
     if pipeline.loss is not None:
         return fit, Counting(fit.evaluator)
-
-    def find_problem(evaluator: Mapping[str, Any], rows: Arrays, *, needs_blocks: bool = True) -> str:
-        parsed, stored = parse_draft(evaluator), pipeline.to_stored(rows)
-        return find_scoring_problem(parsed, stored, outputs=job.width, needs_blocks=needs_blocks)
-
-    def can_score(evaluator: Mapping[str, Any]) -> bool:
-        first = select_rows(fit.public, slice(count_rows(fit.hidden)))
-        if find_problem(evaluator, first) or find_problem(evaluator, fit.hidden):
-            return False
-        return leaderboard is None or not find_problem(evaluator, leaderboard, needs_blocks=False)
-
-    if problem := find_problem(upgrade_format(fit.evaluator, EVALUATOR_11), fit.hidden):
+    if problem := find_scoring_problem(parse_draft(fit.evaluator), pipeline.to_stored(fit.hidden), outputs=job.width):
         raise Invalid(Reason.BAD_DATA, f"on the hidden rows, {problem}: {MORE_LABELS}")
     names = job.module_options.classes or ()
-    counting = choose_labels(
-        fit.evaluator, *read_labels(pipeline, fit.hidden), width=job.width, names=names, options=options
-    )
-    evaluator = counting.evaluator
-    if "targets" in evaluator and evaluator["format"] != EVALUATOR_11:  # later formats tolerate rarer tags
-        candidates = [evaluator, *(upgrade_format(evaluator, name) for name in (EVALUATOR_9, EVALUATOR_11))]
-        evaluator = next(filter(can_score, candidates), evaluator)
-    if evaluator["format"] == EVALUATOR_11 and EVALUATOR_11 not in options.formats:
-        counting = replace(counting, notes={**counting.notes, "format": NEEDS_EVALUATOR_11})
-    return replace(fit, evaluator=evaluator), counting
+    counting = choose_labels(fit.evaluator, *read_labels(pipeline, fit.hidden), width=job.width, names=names)
+    return replace(fit, evaluator=counting.evaluator), counting
 
 
 def _measure_muting(job: Job, spec: ProjectSpec, hidden: Arrays, outputs: Array | None) -> tuple[Micro, dict[str, str]]:

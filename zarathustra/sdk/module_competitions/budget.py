@@ -1,4 +1,4 @@
-"""Chooses the smallest engine and the oldest format with which operators can score a module's hidden rows."""
+"""Chooses the smallest engine with which operators can score a module's hidden rows."""
 
 import json
 from collections.abc import Mapping
@@ -14,9 +14,8 @@ from zarathustra.drafting.parts import count_scorable_rows
 from zarathustra.formats.architecture import FLOAT32_LARGE
 from zarathustra.formats.parameters import compute_max_test_set_bytes
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.formats.versions import EVALUATOR_9, upgrade_format
 from zarathustra.sdk.module_competitions.division import Division
-from zarathustra.sdk.module_competitions.sizes import exceeds_usual_file, has_int16, widen_if_possible
+from zarathustra.sdk.module_competitions.sizes import exceeds_usual_file
 
 
 @dataclass(frozen=True)
@@ -39,16 +38,13 @@ def fit_to_budget(architecture: bytes, evaluator: Mapping[str, Any], division: D
     if exceeds_usual_file(hidden):
         _require_small_model(architecture, hidden)
         holdout = {**evaluator["holdout"], "bytes": MAX_TEST_SET_BYTES}  # the draft gets the exact size
-        evaluator = {**upgrade_format(evaluator, EVALUATOR_9), "holdout": holdout}
+        evaluator = {**evaluator, "holdout": holdout}
     architecture, notes = _choose_engine(architecture, evaluator, hidden, options)
     if rows <= count_scorable_rows(architecture, evaluator, rows=rows, row_bytes=row_bytes):
         hidden = division.hidden
     else:
         notes["unused"] = f"{spare_rows:,} test rows, to stay within the operators' budget"
-    public, hidden = widen_if_possible(division.public), widen_if_possible(hidden)
-    if has_int16(public) or has_int16(hidden):
-        evaluator = upgrade_format(evaluator, EVALUATOR_9)
-    return Fit(architecture, evaluator, public, hidden, notes)
+    return Fit(architecture, evaluator, division.public, hidden, notes)
 
 
 def _require_small_model(architecture: bytes, hidden: Arrays) -> None:

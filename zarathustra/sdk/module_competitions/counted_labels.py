@@ -10,7 +10,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.datasets.arrays import Arrays, count_rows
 from zarathustra.drafting.labels import RARE_ROWS, abbreviate_classes, describe_absent_classes, list_rare_classes
-from zarathustra.drafting.options import Options
 from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator  # noqa: TID251  (no graph yet)
 from zarathustra.formats.evaluators.goals import MAX_LISTED_LABELS, Goal
@@ -18,7 +17,6 @@ from zarathustra.formats.evaluators.holdout import split_blocks
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.preprocessing import Array
 from zarathustra.formats.strict_json import encode_document
-from zarathustra.formats.versions import EVALUATOR_11, upgrade_format
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.module_competitions.pipeline import Pipeline
 
@@ -72,7 +70,7 @@ def list_chosen_labels(evaluator: dict[str, Any], labels: Sequence[int | str] | 
 
 
 def _add_list(evaluator: Mapping[str, Any], labels: Sequence[int]) -> dict[str, Any]:
-    return {**upgrade_format(evaluator, EVALUATOR_11), "labels": list(labels)}
+    return {**evaluator, "labels": list(labels)}
 
 
 def read_labels(pipeline: Pipeline, rows: Arrays) -> tuple[Array, Array | None]:
@@ -84,7 +82,7 @@ def read_labels(pipeline: Pipeline, rows: Arrays) -> tuple[Array, Array | None]:
 def list_defined_labels(goal: Goal, targets: Array, weights: Array | None, width: int) -> list[int]:
     """Return the goal's classes or tags for which these hidden rows define the metric.
 
-    The goal must skip undefined tags, as that of an `evaluator/11` does. Raises Invalid if no tag is defined.
+    Raises Invalid if no tag is defined.
     """
     wanted = goal.labels or range(goal.count_labels(width))
     if goal.has_tags and not goal.definition.joins_targets:
@@ -96,16 +94,10 @@ def list_defined_labels(goal: Goal, targets: Array, weights: Array | None, width
 
 
 def choose_labels(
-    evaluator: Mapping[str, Any],
-    targets: Array,
-    weights: Array | None,
-    *,
-    width: int,
-    names: Sequence[str],
-    options: Options,
+    evaluator: Mapping[str, Any], targets: Array, weights: Array | None, *, width: int, names: Sequence[str]
 ) -> Counting:
     """Leave out the classes or tags for which the hidden rows do not define the metric, and warn of rare ones."""
-    (goal,) = parse_draft(upgrade_format(evaluator, EVALUATOR_11)).goals
+    (goal,) = parse_draft(evaluator).goals
     if not goal.definition.is_classification:
         return Counting(evaluator)
     count = goal.count_labels(width)
@@ -116,24 +108,14 @@ def choose_labels(
     notes = {"labels": f"{abbreviate_classes([names[number] for number in counted])} count"} if goal.labels else {}
     if not undefined:
         return Counting(evaluator, notes, warnings)
-    if obstacle := _find_obstacle(goal, counted, options):
+    if len(counted) > MAX_LISTED_LABELS:
+        obstacle = f"They cannot be left out, because an evaluator lists at most {MAX_LISTED_LABELS:,} classes"
         warning = f"{describe_absent_classes(undefined, goal.definition)} {obstacle}. Add such rows, or merge classes."
         return Counting(evaluator, notes, [warning, *warnings])
     notes["not counted"] = _explain_undefined(goal, undefined)
     if goal.labels:
         warnings.append(f"These of your `labels` do not count: {notes['not counted']}.")
     return Counting(_add_list(evaluator, counted), notes, warnings)
-
-
-def _find_obstacle(goal: Goal, counted: Sequence[int], options: Options) -> str:
-    """Return why absent classes must stay in the score, or "". Undefined tags cannot, as there would be no score."""
-    if goal.has_tags or goal.labels:
-        return ""
-    if options.lacks_format(EVALUATOR_11):
-        return f"Leaving them out needs {EVALUATOR_11}, which your network's operators, gateways or relayers lack"
-    if len(counted) > MAX_LISTED_LABELS:
-        return f"They cannot be left out, because an evaluator lists at most {MAX_LISTED_LABELS:,} classes"
-    return ""
 
 
 def _explain_undefined(goal: Goal, names: Sequence[str]) -> str:

@@ -14,9 +14,8 @@ from zarathustra.datasets.splits import is_sorted_by_label
 from zarathustra.drafting.options import Options
 from zarathustra.drafting.parts import find_scoring_problem
 from zarathustra.formats.evaluators.evaluator import Evaluator
-from zarathustra.formats.evaluators.goals import Goal
+from zarathustra.formats.evaluators.goals import MAX_TARGETS, Goal
 from zarathustra.formats.evaluators.holdout import split_blocks
-from zarathustra.formats.versions import EVALUATOR_9, EVALUATOR_11, upgrade_format
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.module_competitions.counted_labels import parse_draft
 from zarathustra.sdk.module_competitions.overlap import Order, Overlap, count_gap_rows, find_overlap, measure_leak
@@ -74,16 +73,17 @@ class _Scoring:
 
     pipeline: Pipeline
     evaluator: Evaluator
-    leaderboard_evaluator: Evaluator
     outputs: int
+    needs_all_tags: bool = False  # in the hidden rows; operators would skip a tag whose metric is undefined
 
     @property
     def goal(self) -> Goal:
         return self.evaluator.goals[0]
 
     def find_problem(self, rows: Arrays, *, needs_blocks: bool = True) -> str:
-        labels = self.pipeline.to_stored(rows)
-        evaluator = self.evaluator if needs_blocks else self.leaderboard_evaluator
+        labels, evaluator = self.pipeline.to_stored(rows), self.evaluator
+        if needs_blocks and self.needs_all_tags:
+            evaluator = replace(evaluator, goals=(replace(self.goal, skips_undefined_tags=False),))
         return find_scoring_problem(evaluator, labels, outputs=self.outputs, needs_blocks=needs_blocks)
 
     def list_labels(self, hidden: Arrays) -> set[int]:
@@ -127,7 +127,7 @@ def divide_rows(
     is_complete = len(positions) == count_rows(rows.test)
     as_given = rows.test if is_complete else select_rows(rows.test, np.sort(positions))
     shuffled = select_rows(rows.test, positions)
-    scoring = _choose_scoring(pipeline, evaluator, shuffled, options, outputs)
+    scoring = _choose_scoring(pipeline, evaluator, shuffled, outputs)
     overlap = find_overlap(as_given, pipeline.inputs, pipeline.targets)
     divide = partial(_divide, scoring, rows, overlap, options)
     if options.group:
@@ -141,20 +141,18 @@ def divide_rows(
     # A smooth series follows from its own last values, which is no leak.
     inputs = [name for name in pipeline.inputs if overlap.series is None or name != overlap.series.column]
     leaks += check_revealing_inputs(pipeline, scoring.goal, inputs, rows.public, division.hidden)
-    public = _mix_training_rows(replace(scoring, evaluator=parse_draft(evaluator)), rows, count_rows(division.hidden))
+    public = _mix_training_rows(scoring, rows, count_rows(division.hidden))
     return replace(division, public=public, warnings=[*leaks, *division.warnings])
 
 
-def _choose_scoring(
-    pipeline: Pipeline, evaluator: Mapping[str, Any], test: Arrays, options: Options, outputs: int
-) -> _Scoring:
+def _choose_scoring(pipeline: Pipeline, evaluator: Mapping[str, Any], test: Arrays, outputs: int) -> _Scoring:
     """Return how rare a tag may be. If all test rows define every tag, a division must not cost the hidden ones any."""
-    strict = parse_draft(evaluator if options.lacks_format(EVALUATOR_9) else upgrade_format(evaluator, EVALUATOR_9))
-    lenient = parse_draft(upgrade_format(evaluator, EVALUATOR_11))  # it skips undefined tags
-    scoring = _Scoring(pipeline, strict, strict if options.lacks_format(EVALUATOR_11) else lenient, outputs)
-    if scoring.goal.has_tags and scoring.find_problem(test):
-        return _Scoring(pipeline, lenient, lenient, outputs)
-    return scoring
+    lenient = _Scoring(pipeline, parse_draft(evaluator), outputs)
+    goal = lenient.goal
+    if not goal.has_tags or goal.labels or goal.target_count > MAX_TARGETS:  # a large panel always has rare tags
+        return lenient
+    strict = replace(lenient, needs_all_tags=True)
+    return lenient if strict.find_problem(test) else strict
 
 
 def _divide_by_default(

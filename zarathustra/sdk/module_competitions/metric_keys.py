@@ -1,7 +1,7 @@
 """Checks that a built-in metric fits a module's outputs and labels, and writes it as the keys of an evaluator."""
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
@@ -14,9 +14,10 @@ from zarathustra.formats.evaluators.goals import FIRST, LAST, MAX_PANEL_TARGETS,
 from zarathustra.formats.metrics import METRICS, Metric, get_metric
 from zarathustra.formats.metrics.positions import NO_LABEL, OUTSIDE, Positions, is_entity_tag
 from zarathustra.formats.preprocessing import Array, Target
-from zarathustra.formats.versions import EVALUATOR_9, EVALUATOR_11, upgrade_format
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.pipeline import USUAL_TARGETS
+
+EACH_COLUMN: Final = "the mean of each column's {}, which also rewards predicting that a tag is absent"
 
 
 def choose_gap_values(own: ModuleOptions, options: Options) -> dict[str, float]:
@@ -42,7 +43,7 @@ def describe_metric(
         raise Invalid(Reason.BAD_SHAPE, f"{why}, but {name!r} has {columns:,}: shrink or crop it, or pass a `loss`")
     if own.ignore_index is not None and (columns == 1 or not metric.is_classification):
         raise Invalid(Reason.BAD_SETTING, "`ignore_index` is for the classes of tokens or pixels, and for tags")
-    if layout and not _fits_columns(layout, metric, flat, own, options):
+    if layout and not _fits_columns(layout, metric, columns, own):
         return _describe_positions(name, labels, layout, own, options)
     if columns != width and not (metric.is_classification and columns == 1):
         why = f"{metric.option} cannot compare {width:,} outputs with the {columns:,} values of {name!r} in each row"
@@ -50,48 +51,17 @@ def describe_metric(
             why += f". Labels of the shape {list(labels.shape[1:])} need logits of that shape, with the classes as a "
             why += "further first or last axis. `call` can resize or cut them"
         raise Invalid(Reason.BAD_SHAPE, f"{why}. For anything else, pass your own `loss`")
-    return _describe_columns(name, flat, width, own, options, is_per_column=bool(layout or own.keeps_metric))
+    return _describe_columns(name, flat, width, own, options)
 
 
-def _fits_columns(layout: Positions, metric: Metric, labels: Array, own: ModuleOptions, options: Options) -> bool:
-    """Return whether to score each position of a small binary mask as a target of its own, which older operators can.
-
-    For a mean loss without missing labels, that gives the same score. For an F1 it does not, so that is done only to
-    keep the last round's scoring, or on a network that could not run the competition otherwise.
-    """
-    if layout.logits > 1 or labels.shape[1] > MAX_TARGETS or metric.needs_positions:
-        return False
+def _fits_columns(layout: Positions, metric: Metric, columns: int, own: ModuleOptions) -> bool:
+    """Return whether to score each position of a small binary mask as a tag, for a metric such as AUC that needs it."""
     if own.labels is not None:  # they name classes, and not columns
         return False
-    if metric.tally is None:
-        return True
-    has_gaps = bool((labels == get_gap_value(own)).any())
-    if metric.statistic is None:
-        return not has_gaps
-    if has_gaps and options.lacks_format(EVALUATOR_9):  # the columns would need that format too
-        return False
-    return bool(own.keeps_metric) or options.lacks_format(_get_position_format(metric))
+    return metric.tally is None and layout.logits == 1 and columns <= MAX_TARGETS
 
 
-def _get_position_format(metric: Metric) -> str:
-    return EVALUATOR_11 if metric.is_binary else EVALUATOR_9
-
-
-def check_scoring_by_column(goal: Goal, layout: Positions | None, own: ModuleOptions) -> list[str]:
-    """Warn if an old network makes the F1 of a small mask a mean over its positions."""
-    metric = goal.definition
-    if not (layout and goal.has_tags and metric.statistic and metric.tally) or own.keeps_metric:
-        return []
-    return [
-        f"Your network lacks {_get_position_format(metric)}, so {metric.label} is computed for each of the "
-        f"{goal.target_count:,} tokens or pixels on its own, and then averaged. With that format, it is computed over "
-        "all of them together, as is usual."
-    ]
-
-
-def _describe_columns(
-    name: str, labels: Array, width: int, own: ModuleOptions, options: Options, *, is_per_column: bool
-) -> dict[str, Any]:
+def _describe_columns(name: str, labels: Array, width: int, own: ModuleOptions, options: Options) -> dict[str, Any]:
     """Return the keys for one class, several tags, or numbers."""
     metric, names = get_metric(str(options.metric)), own.classes or ()
     classes, gaps = 0, {}
@@ -105,13 +75,10 @@ def _describe_columns(
         _require_class_names(names, classes)
     elif not metric.compares_rows:  # one mean over all values, as torch's losses compute it
         labels = labels.ravel()
-    keys = _choose_scoring(name, labels, classes, own, options, is_per_column=is_per_column)
-    return upgrade_format(keys | gaps, EVALUATOR_9) if gaps else keys
+    return _choose_scoring(name, labels, classes, own, options) | gaps
 
 
-def _choose_scoring(
-    name: str, labels: Array, classes: int, own: ModuleOptions, options: Options, *, is_per_column: bool = False
-) -> dict[str, Any]:
+def _choose_scoring(name: str, labels: Array, classes: int, own: ModuleOptions, options: Options) -> dict[str, Any]:
     names = own.classes or ()
     positive = str(names.index(options.positive_class)) if options.positive_class in names else options.positive_class
     return choose_scoring(
@@ -121,7 +88,6 @@ def _choose_scoring(
         positive_class=positive,
         weight=None,
         is_raw=True,
-        is_per_column=is_per_column,
         max_targets=MAX_PANEL_TARGETS,
     )
 
@@ -146,7 +112,7 @@ def _describe_positions(
     if metric.needs_entity_tags:
         positions["tags"] = _list_entity_tags(own)
     keys = _choose_scoring(name, labels.ravel(), 2, own, options) if metric.is_binary else {}
-    return {**keys, "format": _get_position_format(metric), "metric": metric.name, "positions": positions, **gaps}
+    return {**keys, "metric": metric.name, "positions": positions, **gaps}
 
 
 def _list_entity_tags(own: ModuleOptions) -> list[str]:
@@ -216,20 +182,29 @@ def explain_metric(goal: Goal, count: int) -> str:
     return f"{metric.label} of {columns} columns, averaged{skipped}"
 
 
+def require_inheritable_metric(last: Goal, layout: Positions | None, after: int | None) -> None:
+    """Raise Invalid if the last round scored each tag or position in a way that no `metric` stands for."""
+    metric = last.definition
+    if not last.has_tags or metric.statistic is None:
+        return
+    if metric.option in TAG_METRICS:
+        old = EACH_COLUMN.format(metric.label)
+    elif layout and metric.tally:
+        old = f"the {metric.label} of each token or pixel on its own, and not of all together"
+    else:
+        return
+    advice = f"pass `metric` (--metric), such as {metric.option!r} for its usual meaning"
+    raise Invalid(Reason.BAD_SETTING, f"competition {after} scored {old}. A new one cannot, so {advice}")
+
+
 def compare_with_last_round(
     goal: Goal, last: Goal, layout: Positions | None, own: ModuleOptions, options: Options
 ) -> list[str]:
-    """Warn if the last round scored each tag with a metric whose name now means something else for tags."""
+    """Warn if the last round scored each tag with a metric whose name means something else for tags."""
     option = last.definition.option
     if last.target_count == 1 or option not in TAG_METRICS or options.metric != option:
         return []
     if layout and last.definition.statistic is None:  # a mask's mean accuracy is that of its pixels
         return []
-    old = f"the mean of each column's {last.definition.label}, which also rewards predicting that a tag is absent"
-    if own.keeps_metric:
-        return [
-            f"As in competition {own.after}, {option} is {old}. For scikit-learn's meaning, pass metric={option!r}."
-        ]
-    if (goal.metric, goal.target_count) == (last.metric, last.target_count):
-        return []
+    old = EACH_COLUMN.format(last.definition.label)
     return [f"{option} is now as in scikit-learn. In competition {own.after} it was {old}, so the scores differ."]

@@ -86,22 +86,6 @@ def exceeds_usual_file(rows: Arrays) -> bool:
     return count_rows(rows) > count_fitting_rows(count_row_bytes(rows), MAX_DATA_BYTES)
 
 
-def widen_if_possible(rows: Arrays) -> Arrays:
-    """Return rows with int32 in place of int16, which older operators cannot read, if a usual file still holds them."""
-    wide_bytes = count_row_bytes(rows) + count_row_bytes(_select_int16(rows))
-    if count_rows(rows) > count_fitting_rows(wide_bytes):
-        return rows
-    return rows | {name: values.astype(np.int32) for name, values in _select_int16(rows).items()}
-
-
-def has_int16(rows: Arrays) -> bool:
-    return bool(_select_int16(rows))
-
-
-def _select_int16(rows: Arrays) -> Arrays:
-    return {name: values for name, values in rows.items() if values.dtype == np.int16}
-
-
 def _suggest_integer_pixels(sample: Arrays, dataset: Any) -> str:
     """Return the code that keeps images as uint8, if they are floats, with the numbers of the owner's transform."""
     images = (values for values in sample.values() if _is_float_image(values))

@@ -31,7 +31,7 @@ PARTIAL_SUFFIX: Final = ".part"
 OTHER_CONTENT: Final = "the host serves another file than the one whose hash was published"
 NO_SIZES: Final = "The server of the training rows does not give file sizes, so the check has to read the files."
 HOW_TO_HOST: Final = (
-    "Upload all files that `create_competition` wrote for `hosted_at`, so that each downloads from that URL without a "
+    "Upload all files that were written for `hosted_at`, so that each downloads from that URL without a "
     f'sign-in. If the URL is wrong, correct the link "{LINK}" in metadata.json'
 )
 

@@ -57,8 +57,8 @@ def load_champion(module: ModuleT, folder: str | PathLike[str]) -> ModuleT:
     the module computes something else than the project's model.
 
     Args:
-        module: An instance of the class that the owner passed to `create_continuous` or `create_competition`, or a
-            Stable-Baselines3 model like the owner's. Its VecNormalize gets the champion's statistics.
+        module: An instance of the class from which the owner created the project, or a Stable-Baselines3 model
+            like the owner's. Its VecNormalize gets the champion's statistics.
         folder: The pulled project. An owner's own folder has the baseline instead.
 
     Raises:

@@ -208,14 +208,18 @@ def test_embedded_linear_model_matches_for_regression_and_missing_classes(labels
     np.testing.assert_allclose(found[:, 0] if outputs == 1 else found.argmax(axis=1), targets, atol=0.25)
 
 
-def test_next_round_rejects_reused_rows(table: Path, draft: Draft, tmp_path: Path) -> None:
-    last = FinishedRound(draft.artefacts, draft.test_set, has_winner=True)
+def test_next_round_rejects_reused_rows_and_writes_todays_formats(table: Path, draft: Draft, tmp_path: Path) -> None:
+    architecture = draft.artefacts.architecture.replace(b'"float32"', b'"exact"')
+    evaluator = draft.artefacts.evaluator.replace(b"evaluator/11", b"evaluator/2")
+    old = replace(draft.artefacts, architecture=architecture, evaluator=evaluator)
+    last = FinishedRound(old, draft.test_set, has_winner=True)
     with pytest.raises(Invalid, match="100% of the rows to hide are public already"):
         init_next_round(tmp_path / "next", last, table, Options(deadline=1, holdout=1))
     new = write_credit_table(tmp_path / "new.csv", rows=1_000, seed=1)
-    options = Options(deadline=1, holdout=0.6, time="day", engines=("exact", "float32"))
+    options = Options(deadline=1, holdout=0.6, time="day")
     second = init_next_round(tmp_path / "next", last, new, options)
-    assert json.loads(second.artefacts.architecture)["engine"] == "float32"
+    assert [json.loads(one.architecture)["engine"] for one in (old, second.artefacts)] == ["exact", "float32"]
+    assert [json.loads(one.evaluator)["format"] for one in (old, second.artefacts)] == ["evaluator/2", "evaluator/11"]
     validate_test_set(second.artefacts, second.test_set)
     assert second.notes["rows"] == "3,400 public, 600 hidden"
     description = json.loads(second.artefacts.metadata)["description"]

@@ -144,7 +144,7 @@ def create_module(labels, options, folder):
     torch.manual_seed(0)
     module = torch.nn.Linear(4, labels.max() + 1 if options.has_classes else labels.shape[1])
     rows = {"data": (X[:TRAINING], labels[:TRAINING]), "test": (X[TRAINING:], labels[TRAINING:])}
-    draft = zarathustra.create_competition(
+    draft = zarathustra.create_module_competition(
         folder / "p", **rows, module=module, metric=options.metric, invited=True, deadline="30d"
     )
     if options.metric in POOLED and labels.shape[1] > 1:

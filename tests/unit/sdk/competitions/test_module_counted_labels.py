@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-from contextlib import asynccontextmanager
+from functools import partial
 from types import SimpleNamespace
 
 import numpy as np
@@ -18,22 +18,18 @@ from tests.kit.module_competitions import create
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
-from zarathustra.formats.versions import FORMATS_OF_0_9, OPT_IN_FORMATS
-from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.public_split import build_public_split
-from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.scoring.holdout import score_rows
 from zarathustra.sdk.competitions.creating.drafts import build_draft
 from zarathustra.sdk.competitions.creating.finished_round import FinishedRound
+from zarathustra.sdk.module_competitions import counted_labels
 from zarathustra.sdk.module_competitions.creation import build_module_parts
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.module_competitions.rounds import History, continue_round
-from zarathustra.sdk.module_competitions.served_formats import drop_unserved_format
-from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
+from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.training.starter_kit import _find_counted_labels
 from zarathustra.starter_kit.brief import _describe_counted_labels
 
-FORMATS_OF_0_10 = (*FORMATS_OF_0_9, "evaluator/9")
 CLASS = {"prize": None, "invited": True}
 
 
@@ -72,11 +68,13 @@ def tag_job(metric, shape=(4,), rows=200, **options):
     return parts | {"module": Shift(shape[0]), "metric": metric} | ({} if rows > 600 else CLASS) | options
 
 
-def describe_network(formats):
+def describe_old_network():
+    """Return an account on a network that lists no current format or engine."""
+
     def open_reader(_network):
         raise Retry(Reason.UNAVAILABLE, "there is no chain")
 
-    settings = Network((), "", DEPLOYMENT, engines=PROCESSOR_ENGINES, formats=formats)
+    settings = Network((), "", DEPLOYMENT, engines=("exact",), formats=("evaluator/4",))
     return SimpleNamespace(settings=settings, open_reader=open_reader)
 
 
@@ -114,7 +112,6 @@ def test_absent_class_counts_nowhere_and_muting_it_earns_nothing(tmp_path, metri
     assert read_evaluator(draft) == ("evaluator/11", [0, 1, 2])
     assert reference(*read_rows(draft.test_set)) == read_score(draft)
     assert draft.notes["not counted"].startswith("tram, which no hidden row has")
-    assert "evaluator/11" in draft.notes["format"]
     assert "0, 1, 2," in _describe_counted_labels(_find_counted_labels(draft.artefacts.spec))["labels that count"]
     assert 10_000 < measure_muting(draft, 3) < draft.prize.min_gain < measure_muting(draft, 3) + 6_000
     assert (draft.prize.guaranteed, "No part of the prize is guaranteed" in str(draft)) == (0, True)
@@ -136,10 +133,11 @@ def test_guarantee_stays_if_muting_gains_nothing(tmp_path):
     assert draft.prize.guaranteed > 0
 
 
-def test_older_network_keeps_its_scoring_with_a_higher_margin_and_a_warning(tmp_path):
-    draft = create(tmp_path / "p", **class_job(), network=describe_network(FORMATS_OF_0_10))
+def test_absent_class_that_cannot_be_left_out_raises_the_margin_with_a_warning(tmp_path, monkeypatch):
+    monkeypatch.setattr(counted_labels, "MAX_LISTED_LABELS", 2)
+    draft = create(tmp_path / "p", **class_job())
     logits, labels = read_rows(draft.test_set)
-    assert read_evaluator(draft) == ("evaluator/4", None)
+    assert read_evaluator(draft) == ("evaluator/11", None)
     assert metrics.f1_score(labels, logits.argmax(1), average="macro") == read_score(draft)
     assert 200_000 < measure_muting(draft, 3) < draft.prize.min_gain
     assert "No hidden row has these classes: 3. " in " ".join(draft.warnings)
@@ -159,9 +157,9 @@ def test_class_whose_rows_weigh_nothing_is_absent(tmp_path):
 
 
 @pytest.mark.parametrize("labels", [None, [3, 2, 1, 0]])
-def test_earlier_format_is_written_if_every_label_counts(tmp_path, labels):
+def test_no_list_is_written_if_every_label_counts(tmp_path, labels):
     draft = create(tmp_path / "p", **class_job("f1", 4, rows=200, labels=labels, **CLASS))
-    assert read_evaluator(draft) == ("evaluator/6", None)
+    assert read_evaluator(draft) == ("evaluator/11", None)
 
 
 def test_owner_chooses_labels_by_name_or_number_and_hears_of_absent_ones(tmp_path):
@@ -198,18 +196,22 @@ def test_foreground_of_a_mask_is_scored_alone(tmp_path, metric, options, functio
     assert function(masks.ravel(), logits.ravel() > 0) == read_score(draft)
 
 
-@pytest.mark.parametrize(("metric", "formats"), [("f1", FORMATS_OF_0_9), ("binary-f1", FORMATS_OF_0_10)])
-def test_small_mask_keeps_its_scoring_by_column_on_an_older_network(tmp_path, metric, formats):
-    arguments = tag_job(metric, (2, 3), 700, network=describe_network(formats))
-    if metric == "f1":
-        arguments["test"][1][:, 0, 0] = 0  # muting the foreground there would gain
-    draft = create(tmp_path / "p", **arguments)
-    logits, masks = (values.reshape(-1, 6).T for values in read_rows(draft.test_set))
-    average = "macro" if metric == "f1" else "binary"
-    scores = [metrics.f1_score(true, found > 0, average=average) for true, found in zip(masks, logits, strict=True)]
-    assert (read_evaluator(draft), np.mean(scores)) == (("evaluator/4", None), read_score(draft))
-    assert "tokens or pixels on its own" in " ".join(draft.warnings)
-    assert (draft.prize.min_gain > 80_000) == (metric == "f1")
+@pytest.mark.parametrize(
+    ("metric", "function"),
+    [
+        ("binary-f1", metrics.f1_score),
+        ("f1", partial(metrics.f1_score, average="macro")),
+        ("accuracy", metrics.accuracy_score),
+    ],
+)
+def test_small_mask_is_scored_over_all_its_pixels_whatever_the_network_lists(tmp_path, metric, function):
+    draft = create(tmp_path / "p", **tag_job(metric, (2, 3), network=describe_old_network()))
+    logits, masks = read_rows(draft.test_set)
+    assert (read_evaluator(draft), function(masks.ravel(), logits.ravel() > 0)) == (
+        ("evaluator/11", None),
+        read_score(draft),
+    )
+    assert draft.artefacts.spec.evaluator.goals[0].positions is not None
 
 
 def test_sparse_panel_is_scored_on_the_tags_that_the_hidden_rows_define(tmp_path):
@@ -254,32 +256,3 @@ def test_next_round_inherits_the_owners_choice_but_not_the_absent_classes(tmp_pa
     draft = build_draft(asyncio.run(build_module_parts(tmp_path, second["data"], own, options, history)), options)
     (goal,) = draft.artefacts.spec.evaluator.goals
     assert (goal.metric, goal.labels, goal.positions is not None) == expected
-
-
-@pytest.mark.parametrize(
-    ("relayers", "uploads", "is_kept"),
-    [
-        ([FORMATS_OF_0_10, OPT_IN_FORMATS], OPT_IN_FORMATS, True),
-        ([FORMATS_OF_0_10], OPT_IN_FORMATS, False),
-        ([], FORMATS_OF_0_10, False),
-    ],
-)
-async def test_format_is_used_only_if_a_relayer_and_the_upload_service_know_it(monkeypatch, relayers, uploads, is_kept):
-    known = {f"https://relayer-{number}.test": formats for number, formats in enumerate(relayers)}
-    network = Network((), "", DEPLOYMENT, relayers=tuple(known), upload_url="https://uploads.test")
-
-    async def fetch_info(relayer):
-        return RelayerInfo(bytes(20), 1, False, (), formats=known[relayer.url])
-
-    async def fetch_formats():
-        return uploads
-
-    @asynccontextmanager
-    async def connect(_network):
-        yield SimpleNamespace(gateways=None, network=network)
-
-    monkeypatch.setattr(RelayerClient, "fetch_info", fetch_info)
-    service = SimpleNamespace(fetch_formats=fetch_formats)
-    monkeypatch.setattr("zarathustra.sdk.projects.uploads.find_upload_service", lambda *_: service)
-    options = await drop_unserved_format(Options(deadline=1, metric="miou", formats=OPT_IN_FORMATS), network, connect)
-    assert options.lacks_format("evaluator/11") != is_kept

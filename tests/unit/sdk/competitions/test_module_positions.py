@@ -163,52 +163,45 @@ def squeezed(module, x):
 SQUARE_TOKENS, SQUARE_LABELS = TOKENS[:, :5], TOKEN_LABELS[:, :5]
 RARE_TAGS = TAG_LABELS * [1, 1, 0]
 LAYOUTS = {
-    "log loss": (job(TOKENS, TOKEN_LABELS, tagger(), "log-loss"), log_loss, 9),
+    "log loss": (job(TOKENS, TOKEN_LABELS, tagger(), "log-loss"), log_loss),
     "NaN for tokens": (
         job(TOKENS, np.where(TOKEN_LABELS < 0, np.nan, TOKEN_LABELS), tagger(), "f1"),
         over_positions(metrics.f1_score, 2, average="macro"),
-        9,
     ),
-    "as many tokens as classes": (job(SQUARE_TOKENS, SQUARE_LABELS, tagger(), "accuracy"), accuracy(2), 9),
+    "as many tokens as classes": (job(SQUARE_TOKENS, SQUARE_LABELS, tagger(), "accuracy"), accuracy(2)),
     "the same, classes first": (
         job(SQUARE_TOKENS, SQUARE_LABELS, tagger(), "accuracy", call=classes_first),
         accuracy(1),
-        9,
     ),
-    "mask with a channel": (job(IMAGES, MASKS[:, None], segmenter(), "miou", ignore_index=255), mean_iou(1), 9),
+    "mask with a channel": (job(IMAGES, MASKS[:, None], segmenter(), "miou", ignore_index=255), mean_iou(1)),
     "255 and -100 together": (
         job(IMAGES, np.where(FOREGROUND, -100, MASKS.astype(int)), segmenter(), "accuracy", ignore_index=255),
         accuracy(1),
-        9,
     ),
-    "mask with one logit": (job(IMAGES, FOREGROUND, segmenter(1), "miou"), mean_iou(None), 9),
-    "accuracy of a small mask": (job(IMAGES, FOREGROUND, segmenter(1), "accuracy"), accuracy(None), 6),
-    "one logit for each token": (job(TOKENS, TOKENS % 2, tagger(1), "accuracy", call=squeezed), accuracy(None), 6),
+    "mask with one logit": (job(IMAGES, FOREGROUND, segmenter(1), "miou"), mean_iou(None)),
+    "accuracy of a small mask": (job(IMAGES, FOREGROUND, segmenter(1), "accuracy"), accuracy(None)),
+    "one logit for each token": (job(TOKENS, TOKENS % 2, tagger(1), "accuracy", call=squeezed), accuracy(None)),
     "as many tags as features": (
         job(FEATURES, TAG_LABELS, seeded(nn.Linear, 3, 3), "accuracy"),
         lambda labels, logits: metrics.accuracy_score(labels, logits > 0),
-        6,
     ),
     "None for tags": (
         job(FEATURES, np.where(np.isnan(SPARSE_TAGS), None, SPARSE_TAGS), seeded(nn.Linear, 3, 3), "f1"),
         over_tags(lambda true, logits: metrics.f1_score(true, logits > 0)),
-        9,
     ),
     "tag that no row has": (
         job(FEATURES, RARE_TAGS, seeded(nn.Linear, 3, 3), "f1"),
         lambda labels, logits: metrics.f1_score(labels, logits > 0, average="macro", zero_division=0),
-        9,
     ),
 }
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
-def test_layout_is_recognized_and_needs_the_new_format_only_if_it_must(tmp_path, name):
-    arguments, reference, version = LAYOUTS[name]
+def test_layout_is_recognized(tmp_path, name):
+    arguments, reference = LAYOUTS[name]
     draft = create(tmp_path / "p", **arguments)
     expected = reference(*read_outputs(arguments, draft.test_set))
     assert draft.measure.to_value(draft.estimates[0].score) == pytest.approx(expected, abs=2e-6)
-    assert json.loads(draft.artefacts.evaluator)["format"] == f"evaluator/{version}"
 
 
 @pytest.mark.parametrize(
@@ -294,17 +287,34 @@ def follow(tmp_path, last, arguments, metric):
     return build_draft(asyncio.run(build_module_parts(tmp_path, arguments["data"], own, options, history)), options)
 
 
-@pytest.mark.parametrize(("old", "new"), [("f1", "binary_f1"), ("accuracy", "subset_accuracy")])
-def test_next_round_keeps_the_meaning_that_a_tag_metric_had_in_0_9_0_unless_it_is_named(tmp_path, old, new):
-    arguments = job(FEATURES, TAG_LABELS, seeded(nn.Linear, 3, 3), "mean-accuracy")
+def publish_by_column(tmp_path, arguments, metric):
+    """Return the files of an `evaluator/6` that scores each column with this metric."""
     files = create(tmp_path / "p", **arguments).artefacts
-    released = replace(files, evaluator=json.dumps(json.loads(files.evaluator) | {"metric": old}).encode())
+    keys = {"format": "evaluator/6", "metric": metric} | ({"positive_class": 1} if metric == "binary_f1" else {})
+    return replace(files, evaluator=json.dumps(json.loads(files.evaluator) | keys).encode())
 
-    kept, named = (follow(tmp_path, released, arguments, metric) for metric in (None, old))
 
-    assert (kept.measure.metric, named.measure.metric) == (old, new)
-    assert f"As in competition 7, {old} is the mean of each column's" in " ".join(kept.warnings)
+@pytest.mark.parametrize(("old", "new"), [("f1", "binary_f1"), ("accuracy", "subset_accuracy")])
+def test_next_round_never_changes_the_meaning_of_a_tag_metric_unless_it_is_named(tmp_path, old, new):
+    arguments = job(FEATURES, TAG_LABELS, seeded(nn.Linear, 3, 3), "mean-accuracy")
+    released = publish_by_column(tmp_path, arguments, old)
+
+    named = follow(tmp_path, released, arguments, old)
+    assert named.measure.metric == new
     assert f"{old} is now as in scikit-learn" in " ".join(named.warnings)
+    if old == "accuracy":
+        assert follow(tmp_path, released, arguments, None).measure.metric == old
+    else:
+        with pytest.raises(Invalid, match=r"competition 7 scored the mean of each column's .* pass `metric`"):
+            follow(tmp_path, released, arguments, None)
+
+
+def test_next_round_after_a_mask_that_was_scored_by_pixel_needs_a_metric(tmp_path):
+    arguments = job(IMAGES, 1 * (IMAGES[:, 0] > IMAGES[:, 1]), segmenter(1), "auc")
+    released = publish_by_column(tmp_path, arguments, "binary_f1")
+    with pytest.raises(Invalid, match=r"of each token or pixel on its own.* pass `metric`"):
+        follow(tmp_path, released, arguments, None)
+    assert follow(tmp_path, released, arguments, "binary-f1").artefacts.spec.evaluator.goals[0].positions
 
 
 def test_next_round_keeps_the_ignored_label(tmp_path):

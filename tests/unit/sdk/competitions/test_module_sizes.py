@@ -7,16 +7,17 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 import torch
-from safetensors.numpy import load
+from safetensors.numpy import load, save
 from torch import nn
 from torch.utils.data import Subset
 
 import zarathustra
 from tests.kit.module_competitions import build_rows, create, cross_entropy
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.arrays import SizeLimit
-from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_9
+from zarathustra.datasets.arrays import SizeLimit, narrow_types
+from zarathustra.formats.release_key import embed_private_key, generate_key_pair
 from zarathustra.sdk.module_competitions import budget, division
+from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import load_project
 
 MEAN, STD = [0.485, 0.456, 0.406], [0.229, 0.224, 0.225]
@@ -73,7 +74,7 @@ def test_sound_beyond_the_usual_limit_keeps_int16_and_can_be_published(tmp_path)
     test = record(500, 1)
     draft = create(tmp_path / "p", data=record(32, 0), test=test, call=lambda model, x: model(x[:, 0, :6] / 1_000))
     evaluator, hidden = json.loads(draft.artefacts.evaluator), load(draft.test_set)["x"]
-    assert (evaluator["format"], evaluator["holdout"]["bytes"]) == (EVALUATOR_9, len(draft.test_set))
+    assert evaluator["holdout"]["bytes"] == len(draft.test_set)
     assert (hidden.dtype, load(draft.artefacts.data)["x"].dtype) == (np.int16, np.int32)
     assert sorted(hidden[:, 0, :6].tolist()) == sorted(test["x"][:, 0, :6].tolist())
     assert load_project(tmp_path / "p").test_set == draft.test_set
@@ -84,12 +85,19 @@ def test_sound_with_too_long_an_axis_is_refused_by_name(tmp_path):
         create(tmp_path / "p", data={"x": np.zeros((2, 80_000), np.int16), "label": [0, 1]})
 
 
-def test_rows_that_fit_as_before_need_no_newer_format(tmp_path):
+def test_script_runs_again_beside_a_test_set_that_stores_int16_as_int32(tmp_path, monkeypatch):
+    monkeypatch.setattr(SizeLimit, "fit", lambda _, sample, *__: narrow_types(sample))  # as if it exceeded 64 MiB
     train, test = (rows | {"x": (1_000 * rows["x"]).astype(np.int16)} for rows in map(build_rows, (40, 500), (0, 1)))
-    draft = create(tmp_path / "p", data=train, test=test, call=lambda model, x: model(x / 1_000))
-    evaluator = json.loads(draft.artefacts.evaluator)
-    assert (evaluator["format"], "bytes" in evaluator["holdout"]) == (EVALUATOR_4, False)
-    assert load(draft.test_set)["x"].dtype == np.int32
+    arguments = {"data": train, "test": test, "call": lambda model, x: model(x / 1_000)}
+    rows = load(create(tmp_path / "p", **arguments).test_set)
+    assert rows["x"].dtype == np.int16
+    saved = embed_private_key(save(rows | {"x": rows["x"].astype(np.int32)}), generate_key_pair().private)
+    locate_test_set(tmp_path / "again").write_bytes(saved)
+
+    with pytest.raises(Invalid, match="a different test set has this name"):
+        create(tmp_path / "again", **arguments | {"test": test | {"x": test["x"] + 1}})
+    assert create(tmp_path / "again", **arguments).test_set == saved
+    assert zarathustra.check_project(tmp_path / "again").warnings == []
 
 
 def test_types_shrink_only_if_the_rows_would_not_fit_and_no_value_changes():

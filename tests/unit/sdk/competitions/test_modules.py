@@ -176,7 +176,7 @@ async def test_errors_of_any_size_keep_their_unit(tmp_path, metric, unit):
     squared = np.mean(np.square(unit / 2 * load(draft.test_set)["x"][:, 3:]))
     expected = squared if metric == "mse" else squared**0.5
     assert draft.measure.to_value(baseline.champion_score) == pytest.approx(expected, rel=1e-4, abs=0)
-    assert json.loads(draft.artefacts.evaluator)["format"] == ("evaluator/4" if unit == 1 else "evaluator/8")
+    assert ("target_scale" in json.loads(draft.artefacts.evaluator)) == (unit != 1)
 
 
 def test_class_is_ranked_on_few_rows(tmp_path):
@@ -205,10 +205,8 @@ TEMPERATURE = torch.ones((), requires_grad=True)
     ("options", "message"),
     [
         ({"test": None}, "pass `test`"),
-        ({"module": None}, "`test` needs a `module`"),
         ({"module": Classifier}, "an instance"),
         ({"metric": None}, "pass a `metric`"),
-        ({"holdout": 0.5}, "`holdout` cannot be combined"),
         ({"best": 0}, "your own `loss`"),
         ({"after": 1}, "needs a network"),
         ({"test": build_rows(499, 1)}, "at least 500 new rows, but has 499"),

@@ -15,7 +15,6 @@ from zarathustra.drafting.splitting import split_rows
 from zarathustra.drafting.tensors import INPUT
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key
-from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.creating.creation import Options, build_competition, init_competition
 from zarathustra.sdk.competitions.creating.split_seed import choose_seed
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
@@ -123,7 +122,7 @@ def test_public_files_do_not_depend_on_hidden_rows(kind: str) -> None:
         return {"table": values.mean(axis=(1, 2)), "sentences": texts, "images": values}[kind]
 
     inputs, labels = make_inputs(0), np.random.default_rng(2).normal(size=1_000)
-    options = replace(OPTIONS, secrets=Secrets(), formats=OPT_IN_FORMATS)
+    options = replace(OPTIONS, secrets=Secrets())
     labels = np.sort(1 * (labels > 0)) if kind == "images" else labels
     first = build_competition({"x": inputs, "price": labels}, options)
     classes = labels if kind == "images" else None

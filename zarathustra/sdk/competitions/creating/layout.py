@@ -47,7 +47,6 @@ from zarathustra.sdk.templates.ceilings import (
     describe_pretrained_architecture,
     import_own_model,
 )
-from zarathustra.sdk.templates.folders import upgrade_engine
 
 
 @dataclass(frozen=True)
@@ -153,7 +152,7 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
     """Return the competition's architecture file, and the owner's converted model (empty if there is none)."""
     shape, classes, targets = training.inputs.shape[1:], len(fitted.target.classes), training.targets
     if options.model is None and not is_unscaled(fitted):
-        return upgrade_engine(describe_network(shape, classes, is_competition=True)), b""
+        return describe_network(shape, classes), b""
     output = (
         Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), measure_target_scale(targets))
     )

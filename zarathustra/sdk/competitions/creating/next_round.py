@@ -41,6 +41,7 @@ from zarathustra.formats.preprocessing import (
     parse_preprocessing,
 )
 from zarathustra.formats.strict_json import encode_document, parse_object
+from zarathustra.formats.versions import EVALUATOR_11
 from zarathustra.kinds.originals import attach_originals
 from zarathustra.kinds.registry import get_kind
 from zarathustra.kinds.text.baseline import validate_counts
@@ -77,10 +78,9 @@ REMARK: Final = "The validation rows are the last round's test set."
 def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
     """Write a follow-up competition into a new folder, and its test set beside it. This is `project init --after`.
 
-    The architecture, preprocessing and metric stay the same, but the scoring engine `exact` is upgraded to `float32` if
-    `options.engines` lists that. `options.holdout` is the share of the new data to hide, and the rest is added to the
-    training data. If the project stores categories as integer codes, new categories in the added training rows get the
-    next free codes.
+    The architecture, preprocessing and metric stay the same, and are written in today's formats. `options.holdout` is
+    the share of the new data to hide, and the rest is added to the training data. If the project stores categories as
+    integer codes, new categories in the added training rows get the next free codes.
 
     Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """
@@ -93,7 +93,8 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
         why = "the last round ended without a released test set, so it has no winner and no rows to pass on"
         raise Invalid(Reason.WRONG_PHASE, f"{why}: create a new competition from your data, without --after")
     architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture))
-    last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
+    evaluator = encode_document({**last.evaluator, "format": EVALUATOR_11})
+    last = replace(last, artefacts=replace(last.artefacts, architecture=architecture, evaluator=evaluator))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     if isinstance(fitted, PredictionFiles):
         raise Invalid(

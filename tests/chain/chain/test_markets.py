@@ -52,7 +52,7 @@ from zarathustra.core.types import BlockNumber, ProjectId, Wei
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.sdk.projects.listing import list_projects
-from zarathustra.sdk.publishing.owner import top_up
+from zarathustra.sdk.publishing.owner import publish_project, top_up
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal, withdraw
 from zarathustra.sdk.submissions.progress import fetch_progress
 
@@ -169,7 +169,7 @@ async def test_adding_a_market_is_unsupported_on_first_release_contracts(rpc: Ht
     assert caught.value.reason is Reason.EARLIER_CONTRACTS
 
 
-async def test_project_list_warns_of_a_market_that_the_network_file_lacks(
+async def test_market_that_the_network_file_lacks_is_reported_and_stops_publishing(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     async with fill_folder(market, anvil.url, tmp_path, {"owner": ACCOUNTS[OWNER]}):
@@ -182,3 +182,8 @@ async def test_project_list_warns_of_a_market_that_the_network_file_lacks(
         listed, warning = await run_command(tmp_path, "owner", "project", "list", "--json")
         assert len(json.loads(listed)) == 1
         assert "newer market" in warning
+
+    owner = open_account(market, ACCOUNTS[OWNER])
+    with pytest.raises(Invalid, match=r"newer market.*`zarathustra network add`"):
+        await publish_project(owner, load_artefacts(), TERMS)
+    assert await publish_project(owner, load_artefacts(), TERMS, force=True) == 2

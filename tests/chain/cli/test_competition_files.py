@@ -24,7 +24,6 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, try_model
 from zarathustra.sdk.network.client import open_reader
@@ -66,7 +65,7 @@ async def owner(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
     save_ecdsa_keystore(tmp_path / "owner.json", ACCOUNTS[OWNER], PASSWORD, cost=KeystoreCost.DEVELOPMENT)
     async with serve_store(tmp_path / "store") as url:
         network = NetworkFile((anvil.url,), url, market.record, engines=PROCESSOR_ENGINES)
-        network = replace(network, formats=(FORMAT,), upload_url=url)
+        network = replace(network, upload_url=url)
         save_network(network, tmp_path / "network.json")
         yield Owner(market, network, tmp_path)
 
@@ -101,7 +100,6 @@ async def test_check_and_publish_reject_an_unsupported_competition_before_paying
             assert message in str((await owner.run(*command, network=network)).exception)
 
     assert json.loads((await owner.run("check", "--json")).stdout)["not_checked"] is None
-    await expect("have not enabled hidden test sets", replace(owner.network, formats=()))
     await expect("upload_url", replace(owner.network, upload_url=""))
     await owner.market.rpc.call("evm_mine", (await fetch_head(owner.market.rpc)).timestamp_s + 3 * 86_400)
     await expect("has already passed", owner.network)
@@ -113,7 +111,9 @@ async def test_check_reports_an_unreachable_node_and_runs_the_other_checks(owner
     document = json.loads((await owner.run("check", "--json", network=no_node)).stdout)
     assert "the RPC node did not answer" in document["not_checked"]
     assert document["baseline"]["test_score"] < 0
-    assert "not enabled" in str((await owner.run("check", network=replace(no_node, formats=()))).exception)
+    architecture = owner.home / "squares" / "architecture.json"
+    architecture.write_text(architecture.read_text().replace('"exact"', '"exact-large"'))
+    assert "needs the engine exact-large" in str((await owner.run("check", network=no_node)).exception)
 
 
 async def test_dry_run_and_brief_report_only_what_is_known_in_each_phase(market: TestMarket, tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from zarathustra.formats.architecture import CPU, CUDA, ENGINES, parse_architect
 from zarathustra.legacy.torch_engine.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import CUDA_WORKER, Scorer
-from zarathustra.sdk.publishing.owner import CUDA_TOLERANCE
+from zarathustra.sdk.publishing.network_support import CUDA_TOLERANCE
 
 pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU here: the engine `cuda` is not tested")
 

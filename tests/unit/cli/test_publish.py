@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from zarathustra.cli.owner.publish import with_scoring_progress
+from zarathustra.cli.owner.check import with_scoring_progress
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Micro, Seed
 from zarathustra.scoring.jobs import ScoringJob

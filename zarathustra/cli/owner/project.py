@@ -65,7 +65,7 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
     commands=LazyCommands(
         {
             "init": "zarathustra.cli.owner.init:init",
-            "check": "zarathustra.cli.owner.publish:check",
+            "check": "zarathustra.cli.owner.check:check",
             "publish": "zarathustra.cli.owner.publish:publish",
             "invite": "zarathustra.cli.owner.invite:invite",
             "grades": "zarathustra.cli.owner.invite:grades",

@@ -17,7 +17,6 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.prize_and_bond import compute_min_bond
 from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS, MIN_QUORUM_BPS
-from zarathustra.starter_kit.prize import ANY_GAIN
 
 DAY: Final = 86_400
 MARGIN_DROPPED: Final = (
@@ -30,12 +29,6 @@ MARGIN_DROPPED: Final = (
 def get_newest_release(network: Network) -> Release:
     """Return the release of the contracts on which new projects are created."""
     return network.deployment.get_newest_release()
-
-
-def fit_margin(terms: Terms, network: Network) -> Terms:
-    """Return the terms without their margin if the network's contracts would refuse it."""
-    is_refused = terms.guaranteed > 0 and not get_newest_release(network).has_invitations
-    return replace(terms, min_gain=ANY_GAIN) if is_refused else terms
 
 
 async def fetch_rules(reader: Reader) -> Rules | None:

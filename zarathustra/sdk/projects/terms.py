@@ -11,7 +11,7 @@ import json
 import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import fields, replace
+from dataclasses import fields
 from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
 from functools import partial
@@ -20,7 +20,6 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, EthereumBlocks
-from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.competition import BUDGET_FEES
@@ -32,7 +31,6 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRul
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
-from zarathustra.formats.cap_texts import NO_CAPPED_MARKET
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.projects.definition import GuessedToken, Terms
 from zarathustra.sdk.projects.prize_and_bond import compute_min_bond, derive_prize
@@ -159,15 +157,6 @@ def validate_reward_rate(terms: Terms) -> None:
             f"reward_rate: the smallest gain would earn the whole {terms.currency.format(terms.max_reward)}. Lower the "
             'rate, or set reward_rule = "fixed" if you mean that',
         )
-
-
-def fit_reward_rule(terms: Terms, release: Release) -> Terms:
-    """Return the terms without the cap if the market lacks it. Raises Invalid(BAD_TERMS) unless they allow that."""
-    if terms.reward_rule is not RewardRule.CAPPED or release.caps_rewards:
-        return terms
-    if not terms.allow_uncapped:
-        raise Invalid(Reason.BAD_TERMS, f'reward_rule: {NO_CAPPED_MARKET} To publish without the cap, use "linear"')
-    return replace(terms, reward_rule=RewardRule.LINEAR)
 
 
 def set_terms(text: bytes, **values: int | str) -> bytes:

@@ -11,7 +11,6 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.scoring.owner_code.consent import Consent
-from zarathustra.sdk.competitions.host.hosting import validate_competition
 from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
 from zarathustra.sdk.evaluation.preflight import (
     CANNOT_SCORE,
@@ -33,7 +32,7 @@ from zarathustra.sdk.publishing.folders import (
     score_baseline,
     validate_amounts,
 )
-from zarathustra.sdk.publishing.owner import validate_deposit, validate_engine
+from zarathustra.sdk.publishing.network_support import validate_network, validate_network_file
 
 ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
 
@@ -80,16 +79,15 @@ async def _check_network(
         support = "the engine and hidden test sets" if project.test_set else "the engine"
         not_checked = f"the operators' support for {support}, {ON_CHAIN}: no network is configured"
     else:
-        validate_engine(project.artefacts, project.terms, network)
         try:
             async with connect(network) as reader:
-                await validate_competition(reader, project.artefacts, project.terms)
                 fitted = await fit_to_network(reader, project)
-                await validate_deposit(reader, fitted.terms)
+                await validate_network(reader, fitted.artefacts, fitted.terms)
                 predecessor = PredecessorCheck(reader, fitted.folder, fitted.artefacts, fitted.terms)
                 fitted = replace(fitted, predecessor_warnings=await predecessor.list_warnings())
                 return fitted, "", await fetch_block_seconds(reader.rpc)
         except Retry as error:
+            validate_network_file(network, project.artefacts, project.terms)
             not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"
     if 0 < project.terms.deadline <= time.time():
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")

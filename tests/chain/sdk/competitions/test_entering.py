@@ -332,7 +332,6 @@ async def test_unrunnable_competition_is_rejected_before_any_payment(prepared):
         return replace(owner, reader=replace(owner.reader, network=replace(owner.reader.network, **changes)))
 
     cases = [
-        (on_network(formats=()), terms, TEST_SET, "have not enabled"),
         (on_network(upload_url=""), terms, TEST_SET, "no upload_url"),
         (owner, TERMS, TEST_SET, "needs one"),
         (owner, replace(terms, deadline=1), TEST_SET, "already passed"),

@@ -86,7 +86,7 @@ async def test_terms_of_an_earlier_release_are_published_under_the_networks_rule
         await release_test_set(contest.owner, contest.project_id, TEST_SET)
 
 
-async def test_margin_is_published_unless_contracts_0_4_0_would_refuse_it(prepared: Contest, tmp_path: Path) -> None:
+async def test_margin_is_never_dropped_to_suit_contracts_0_4_0(prepared: Contest, tmp_path: Path) -> None:
     async def publish_margin(contest: Contest, **changes: int) -> int:
         terms = replace(PRIZE_TERMS, min_gain=2_500, **changes)
         contest = await replace(contest, artefacts=PRIZE_ARTEFACTS).publish(terms)
@@ -96,9 +96,10 @@ async def test_margin_is_published_unless_contracts_0_4_0_would_refuse_it(prepar
     market = open_market(prepared.market.rpc, await deploy_release(prepared.market.rpc, FOURTH))
     await market.register_operators()
     async with prepare_contest(market, tmp_path) as old:
-        with pytest.raises(Invalid, match="without --invited"):
-            await publish_margin(old, invited_entries=1)
-        assert [await publish_margin(old), await publish_margin(old, guaranteed=0)] == [1, 2_500]
+        with pytest.raises(Invalid, match="do not support a margin"):
+            await publish_margin(old)
+        assert await publish_margin(old, guaranteed=0) == 2_500
+        assert await old.reader.market.fetch_project_ids() == [1]
 
 
 async def test_licence_and_score_to_beat_stay_as_published(prepared: Contest) -> None:
@@ -206,7 +207,7 @@ async def test_contracts_0_3_0_refuse_a_prize_and_release_through_their_upload_s
     market = open_market(rpc, await deploy_release(rpc, THIRD))
     await market.register_operators()
     async with prepare_contest(market, tmp_path) as prepared:
-        with pytest.raises(Invalid, match="without --prize") as refused:
+        with pytest.raises(Invalid, match="do not support a guaranteed prize") as refused:
             await replace(prepared, artefacts=PRIZE_ARTEFACTS).publish(PRIZE_TERMS)
         assert refused.value.reason is Reason.EARLIER_CONTRACTS
         contest = await prepared.publish()

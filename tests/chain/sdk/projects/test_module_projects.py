@@ -13,12 +13,11 @@ from zarathustra import create_continuous
 from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
-from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.evaluation import dry_runs, preflight
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import change_metadata, publish_project, validate_engine
+from zarathustra.sdk.publishing.owner import change_metadata, publish_project
 from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.templates.folders import create_project
 from zarathustra.sdk.training.starter_kit import pull_project
@@ -39,9 +38,7 @@ async def test_contributor_gets_the_published_source_the_owners_metric_and_the_r
     create_continuous(own, module, torch.ones(1, 1), tmp_path / "evaluator.py", metric="mse")
     (own / "model.py").write_text("raise SystemExit")
     files, owner = load_artefacts(own), open_account(market, ACCOUNTS[OWNER])
-    network = replace(owner.reader.network, engines=("float32",), formats=OPT_IN_FORMATS, is_private=True)
-    with pytest.raises(Invalid, match="not enabled architecture/4"):
-        validate_engine(files, TERMS, replace(network, formats=()))
+    network = replace(owner.reader.network, is_private=True)
     owner = replace(owner, reader=replace(owner.reader, network=network))
     terms = replace(TERMS, reward_rule=RewardRule.LINEAR, reward_rate=10**10, rounds=16)
     project_id = await publish_project(owner, files, terms)
@@ -90,10 +87,6 @@ async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(m
     assert "a test has 65,536 samples" in report
     assert "rare failure" not in report
 
-    network = replace(owner.reader.network, engines=("float32",), formats=OPT_IN_FORMATS)
-    with pytest.raises(Invalid, match="not enabled evaluator/7"):
-        validate_engine(files, terms, replace(network, formats=tuple(set(OPT_IN_FORMATS) - {"evaluator/7"})))
-    owner = replace(owner, reader=replace(owner.reader, network=network))
     with pytest.raises(Invalid, match="16, 32, 64, 96 or 128 rounds"):
         await publish_project(owner, files, replace(terms, rounds=48))
     project_id, baseline = await publish_project(owner, files, terms), round(-1e6 * asinh(1000))

@@ -17,6 +17,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.evaluation import dry_runs
 from zarathustra.sdk.projects.cap_warnings import fetch_contributor_warnings, fetch_owner_warnings
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.flow import commit_model, enter, find_ticket, resume_submission
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -155,12 +156,15 @@ async def test_contributor_is_told_if_the_noise_cannot_be_checked(market, client
     assert "noise is unknown" in warning
 
 
-async def test_old_market_takes_the_terms_only_if_they_allow_dropping_the_cap(rpc):
+async def test_old_market_drops_the_cap_only_with_force_and_if_the_terms_allow_it(rpc):
     market = open_market(rpc, await deploy_release(rpc, SIXTH))
     await market.register_operators()
-    with pytest.raises(Invalid, match="needs newer contracts"):
-        await open_project(market)
-    await open_project(market, terms=replace(CAPPED, allow_uncapped=True))
+    owner, saved = open_account(market, ACCOUNTS[OWNER]), replace(CAPPED, allow_uncapped=True)
+    for terms, force in ((CAPPED, True), (saved, False)):
+        with pytest.raises(Invalid, match="do not support the cap"):
+            await publish_project(owner, build_artefacts(), terms, force=force)
+    await publish_project(owner, build_artefacts(), saved, force=True)
+    await market.certify(await build_verdict(market, 1, 1))
 
     assert (await market.reader.fetch_stored_project(1)).reward_rule is RewardRule.LINEAR
     [warning] = await fetch_owner_warnings(open_account(market, ACCOUNTS[OWNER]).reader, 1)

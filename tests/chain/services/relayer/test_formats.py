@@ -12,13 +12,13 @@ from tests.kit.scoring.holdout import large_evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId
-from zarathustra.formats.versions import FORMATS_OF_0_9
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.runtime.uploads.manifest import Manifest
 from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
 from zarathustra.sdk.competitions.host.hosting import validate_download_time
 from zarathustra.sdk.competitions.relayer_formats import rank_relayers, require_capable_relayer
+from zarathustra.sdk.publishing.network_support import validate_network
 from zarathustra.sdk.publishing.relayer_payments import plan_late_payments
 from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
 from zarathustra.sdk.training.starter_kit import pull_project
@@ -34,12 +34,13 @@ def declare_size(prepared: Contest) -> Contest:
     return replace(prepared, artefacts=replace(PRIZE_ARTEFACTS, evaluator=large_evaluator(DECLARED, gain="plain")))
 
 
-async def test_nothing_is_paid_if_the_upload_service_would_refuse_the_test_set(prepared, monkeypatch):
-    monkeypatch.setattr("services.gateway.handlers.OPT_IN_FORMATS", FORMATS_OF_0_9)
-    block = await prepared.market.rpc.call("eth_blockNumber")
-    with pytest.raises(Invalid, match="upload service is too old for evaluator/9"):
-        await declare_size(prepared).publish(PRIZE_TERMS)
-    assert await prepared.market.rpc.call("eth_blockNumber") == block
+async def test_network_is_refused_if_its_upload_service_lacks_a_later_format(prepared):
+    evaluator = b"from zarathustra.formats.versions import EVALUATOR_99\n"
+    reader = replace(prepared.reader, network=replace(prepared.reader.network, formats=("evaluator/99",)))
+    with pytest.raises(Invalid, match="upload service is too old for evaluator/99"):
+        await validate_network(
+            reader, replace(prepared.artefacts, evaluator=evaluator), await prepared.add_deadline(PRIZE_TERMS)
+        )
 
 
 async def test_upload_service_applies_the_declared_size(prepared):

@@ -4,7 +4,6 @@ import json
 import runpy
 import sys
 import tomllib
-from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,10 +16,8 @@ from onnxruntime import InferenceSession
 from safetensors.numpy import load
 from sklearn.linear_model import LinearRegression
 
-from tests.kit.chain.deployment import build_record
 from zarathustra.cli.owner.project import project
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
@@ -28,16 +25,12 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.kinds.export import export_network
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.competitions.creating.creation import Draft, Options, build_competition
-from zarathustra.sdk.competitions.creating.network_defaults import check_architecture_support
 from zarathustra.sdk.competitions.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.evaluation.preflight import run_competition_preflight
 from zarathustra.sdk.evaluation.probes import build_invalid_probes, build_probes
 from zarathustra.sdk.inference.loading import load_predictor
-from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.sdk.publishing.owner import validate_engine
-from zarathustra.sdk.templates.ceilings import upgrade_ops
 from zarathustra.sdk.templates.folders import create_project, write_competition
 
 OPTIONS = Options(deadline=4_000_000_000, target="price", time="sold", holdout=0.25)
@@ -211,18 +204,3 @@ def test_probes_scale_the_output_of_a_model_without_tensors() -> None:
     assert outputs == pytest.approx([0, 36, 9.9])
     with pytest.raises(Invalid, match="NaN"):
         read_model(parsed, build_invalid_probes(architecture, square)["NaN"])
-
-
-@pytest.mark.parametrize("formats", [(), OPEN_FORMATS[:1], OPEN_FORMATS])
-def test_architecture_3_is_published_only_on_a_network_that_lists_it(
-    draft: Draft, folder: Path, formats: tuple[str, ...]
-) -> None:
-    artefacts = replace(draft.artefacts, architecture=upgrade_ops(draft.artefacts.architecture))
-    (folder / "architecture.json").write_bytes(artefacts.architecture)
-    file = NetworkFile(("http://node",), "http://store", build_record(), engines=("float32",), formats=formats)
-    network, terms, missing = file.network, load_project(folder).terms, OPEN_FORMATS[len(formats) :][:1]
-
-    with pytest.raises(Invalid, match=missing[0]) if missing else nullcontext():
-        validate_engine(artefacts, terms, network)
-
-    assert [one.split()[-1] for one in check_architecture_support(folder, network)] == [f"{one}." for one in missing]

@@ -1,23 +1,19 @@
 """Tests for the checks that reject an unusable project before its owner pays to publish it."""
 
-import json
 from dataclasses import replace
 
 import numpy as np
 import pytest
 from safetensors.numpy import save
 
-from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.paths import ROOT
 from tests.kit.scoring.adapters import ADAPTED, BASE, build_adapter
 from tests.kit.scoring.artefacts import SQUARE_ROWS, build_squares, data_evaluator, python_data_evaluator
 from tests.kit.scoring.languages import language_job
 from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.errors import Invalid
-from zarathustra.core.types import Micro, Wei
-from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.publishing.owner import check_artefacts, check_engine_rounding, validate_engine
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.publishing.owner import check_artefacts, check_engine_rounding
 from zarathustra.store.unixfs import compute_cid
 
 DATA = build_squares()
@@ -87,18 +83,3 @@ def test_engine_warning_for_an_unscaled_table_suggests_a_fix() -> None:
     table = replace(ARTEFACTS, data=save({"x": np.float32([[600_000, 0.1]])}))
     assert "use the engine float32" in check_engine_rounding(table)
     assert check_engine_rounding(replace(ARTEFACTS, data=DATA)) == check_engine_rounding(ARTEFACTS) == ""
-
-
-def test_gpu_engine_requires_operators_and_its_own_tolerance() -> None:
-    terms = Terms(Wei(1), Wei(1), Wei(1), Wei(1), Wei(1))
-    network = Network((), "", DEPLOYMENT, engines=("exact",))
-    on_gpu = replace(
-        ARTEFACTS, architecture=json.dumps(json.loads(ARTEFACTS.architecture) | {"engine": "cuda"}).encode()
-    )
-    validate_engine(ARTEFACTS, terms, network)
-    with pytest.raises(Invalid, match="no operator of this network runs the architecture's engine"):
-        validate_engine(on_gpu, terms, network)
-    network = replace(network, engines=("exact", "cuda"))
-    with pytest.raises(Invalid, match="tolerance: must be at least 10"):
-        validate_engine(on_gpu, terms, network)
-    validate_engine(on_gpu, replace(terms, tolerance=Micro(10)), network)

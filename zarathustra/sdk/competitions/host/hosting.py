@@ -14,19 +14,16 @@ from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import RELEASE_KEY
 from zarathustra.formats.release_key import find_private_key
-from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.competitions.host.releasing import Release
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
-from zarathustra.sdk.competitions.network_rules import count_open_blocks, get_newest_release
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.holdout import validate_baseline_once
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.listing import fetch_published_metadata
-from zarathustra.sdk.projects.uploads import find_competition_uploads, require_operator_uploads, require_upload_format
+from zarathustra.sdk.projects.uploads import find_competition_uploads
 from zarathustra.system.config_folder import find_folder
 
 # The slowest link between operators that a large test set allows for
@@ -56,32 +53,6 @@ def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
     )
     if problems := [problem for is_fine, problem in rules if not is_fine]:
         raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
-
-
-async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Terms) -> None:
-    """Raise Invalid if the network cannot run this competition. Does nothing for other projects."""
-    if not is_competition(artefacts, terms):
-        return
-    validate_competition_terms(artefacts, terms)
-    get_newest_holdout(reader)
-    validate_contracts(reader.network, artefacts, terms)
-    if (name := find_opt_in_format(artefacts.evaluator)) not in reader.network.formats:
-        why = f"this network's operators have not enabled hidden test sets in {name}"
-        raise Invalid(Reason.BAD_TERMS, why + ALTERNATIVES.get(name, ""))
-    await require_operator_uploads(reader)
-    await require_upload_format(reader, name)
-    await count_open_blocks(reader, terms.deadline)
-
-
-def validate_contracts(network: Network, artefacts: Artefacts, terms: Terms) -> None:
-    """Raise Invalid(EARLIER_CONTRACTS) if the contracts are too old for a project's prize or invitations."""
-    release = get_newest_release(network)
-    if terms.invited_entries and not release.has_invitations:
-        why = "this network's contracts are older than 0.5.0 and have no invitations"
-        raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --invited, or use another network")
-    if (terms.guaranteed or artefacts.spec.has_plain_gain) and not release.has_guarantees:
-        why = "this network's contracts are older than 0.4.0 and cannot guarantee a prize"
-        raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --prize, or use another network")
 
 
 def validate_download_time(test_set_bytes: int, terms: Terms, block_seconds: float) -> None:

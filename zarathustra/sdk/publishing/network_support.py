@@ -1,0 +1,112 @@
+"""Checks that a network can host a project, before anything is uploaded or paid.
+
+A project's files and terms are never changed to suit a network. Each refusal names the administrator's step.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from zarathustra.chain.contract_releases import Release
+from zarathustra.chain.deposits import validate_deposits_open, validate_pool
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import RewardRule
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro
+from zarathustra.formats.engines import EngineSpec
+from zarathustra.formats.versions import STANDARD_FORMATS
+from zarathustra.sdk.competitions.host.hosting import is_competition
+from zarathustra.sdk.competitions.network_rules import count_open_blocks
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.uploads import require_operator_uploads, require_upload_format
+from zarathustra.starter_kit.prize import ANY_GAIN
+
+CUDA_TOLERANCE: Final = Micro(10)  # GPU models use different kernels, so their scores differ slightly
+REFRESH: Final = "then save the new network file with `zarathustra network add`"
+OUTDATED_FILE: Final = (
+    "the network has a newer market than your network file lists, and the project would get an older one's rules. Save "
+    "the current file with `zarathustra network add`, or pass `force` (--force) to publish in the older market"
+)
+
+
+async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms, *, force: bool = False) -> None:
+    """Raise Invalid unless the network can host the project as its files and terms describe it.
+
+    `force` accepts an outdated network file, and a market without the cap if the terms have `allow_uncapped`.
+    """
+    if not force and await reader.market.fetch_has_newer_market():
+        raise Invalid(Reason.BAD_SETTING, OUTDATED_FILE)
+    validate_network_file(reader.network, artefacts, terms, force=force)
+    await reader.market.validate_newest_market()
+    if is_competition(artefacts, terms):
+        await require_operator_uploads(reader)
+        await count_open_blocks(reader, terms.deadline)
+    for name in _list_opt_ins(artefacts):
+        await require_upload_format(reader, name)
+    market = reader.deployment.get_newest_market()
+    await validate_deposits_open(reader.rpc, market)
+    await validate_pool(reader.rpc, market, await reader.tokens.fetch(terms.token), terms.pool)
+
+
+def validate_network_file(network: Network, artefacts: Artefacts, terms: Terms, *, force: bool = False) -> None:
+    """Run the part of `validate_network` that needs no node: the contracts, the equipment and the formats."""
+    _validate_contracts(network.deployment.get_newest_release(), artefacts, terms, force=force)
+    _validate_engine(network, artefacts.spec.architecture.engine_spec, terms)
+    for name in _list_opt_ins(artefacts):
+        if name not in network.formats:
+            step = f"have every operator upgrade and add it to FORMATS, and to list it under `formats`; {REFRESH}"
+            why = f"this project needs {name}, which the network has not enabled"
+            raise Invalid(Reason.BAD_TERMS, f"{why}. Ask its administrator to {step}")
+
+
+def _list_opt_ins(artefacts: Artefacts) -> list[str]:
+    return [name for name in artefacts.spec.opt_in_formats if name not in STANDARD_FORMATS]
+
+
+def _validate_contracts(release: Release, artefacts: Artefacts, terms: Terms, *, force: bool) -> None:
+    may_lose_cap = force and terms.allow_uncapped
+    lacking = {
+        "a hidden test set": is_competition(artefacts, terms) and not release.has_holdout,
+        "invitations": terms.invited_entries > 0 and not release.has_invitations,
+        "a guaranteed prize": (terms.guaranteed > 0 or artefacts.spec.has_plain_gain) and not release.has_guarantees,
+        "a margin with a guaranteed prize": _lacks_margin(release, terms),
+        "the cap on rewards": _lacks_cap(release, terms) and not may_lose_cap,
+    }
+    if feature := next((name for name, is_lacking in lacking.items() if is_lacking), None):
+        why = f"this network's contracts ({release.name}) do not support {feature}"
+        cure = f"Ask its administrator to add the new market, as docs/older-releases.md describes; {REFRESH}"
+        if _lacks_cap(release, terms) and terms.allow_uncapped:
+            cure += ". With `force` (--force), the project is published without the cap, and its pool can be drained"
+        raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}. {cure}")
+
+
+def _validate_engine(network: Network, engine: EngineSpec, terms: Terms) -> None:
+    needs_equipment = engine.is_large or not engine.is_bit_exact
+    if needs_equipment and engine.name not in network.engines:
+        step = f"have every operator set it up, and to list it under `engines`; {REFRESH}"
+        why = f"this project needs the engine {engine.name}, which the network's operators do not run"
+        raise Invalid(Reason.BAD_TERMS, f"{why}. Ask its administrator to {step}")
+    if engine.needs_gpu and terms.tolerance < CUDA_TOLERANCE:
+        raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {engine.name}")
+
+
+def reduce_terms(terms: Terms, release: Release) -> Terms:
+    """Return the terms without the margin or the optional cap that an older market lacks.
+
+    `validate_network` refuses such terms, so this changes them only under `force`, or if an earlier release has begun
+    to pay for the project with the reduced ones.
+    """
+    if _lacks_margin(release, terms):
+        terms = replace(terms, min_gain=ANY_GAIN)
+    if _lacks_cap(release, terms) and terms.allow_uncapped:
+        terms = replace(terms, reward_rule=RewardRule.LINEAR)
+    return terms
+
+
+def _lacks_margin(release: Release, terms: Terms) -> bool:
+    return terms.guaranteed > 0 and terms.min_gain > ANY_GAIN and not release.has_invitations
+
+
+def _lacks_cap(release: Release, terms: Terms) -> bool:
+    return terms.reward_rule is RewardRule.CAPPED and not release.caps_rewards

@@ -250,7 +250,7 @@ def create_competition(module, folder):
 
 def create_continuous(module, folder, source=GENERATE, metric="mse"):
     (folder / "test.py").write_text(source)
-    zarathustra.create_continuous(folder / "new", module, None, folder / "test.py", metric=metric)
+    zarathustra.create_continuous(folder / "new", module, None, folder / "test.py", metric=metric, goal=0, best=0)
 
 
 def import_into_open_project(module, _folder):

@@ -71,7 +71,7 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             "--packages",
             multiple=True,
             metavar="NAME",
-            help="With --module and --goal: a module or package of yours that the test imports. Repeatable. It is "
+            help="With --module: a module or package of yours that the test imports. Repeatable. It is "
             "published, and so are the pure-Python libraries that the test needs. For only those, pass ''.",
         ),
         environment_options,
@@ -93,13 +93,12 @@ def module_options(command: Callable[..., None]) -> Callable[..., None]:
             type=float,
             metavar="VALUE",
             help="With --module: the value that earns the whole reward. Every halving of the error on the way earns "
-            "about the same. Without a goal, the reward is proportional to the gain, so the first halving earns half "
-            "of it and later ones ever less. Losses above about 100 times your module's are then clipped.",
+            "about the same. It is required, unless --after brings one. If you leave it out, the error suggests one.",
         ),
         click.option(
             "--higher-is-better/--lower-is-better",
             default=None,
-            help="With --module: whether evaluate or --loss returns scores or losses. By default, lower is better.",
+            help="With --module: whether evaluate or --loss returns scores or losses. They need this or --best.",
         ),
         click.option(
             "--best",

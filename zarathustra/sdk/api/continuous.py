@@ -61,13 +61,13 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
             logit for each discrete action. The function and the libraries that it needs are published.
         episodes: With `env`: the number of episodes in a round, their time limit, and whether actions are sampled.
         goal: The value of your metric that earns the whole reward. On the way there, every halving of the distance to
-            `best` earns about the same. Without a goal, the reward is proportional to the gain, so the first halving
-            earns half of it and later ones ever less. Losses above about 100 times your module's are then clipped.
+            `best` earns about the same. It is required, unless `after` brings one. If you leave it out, the error
+            gives your module's value, and suggests a goal.
         metric: Without `evaluate`: "mse", "mae", "rmse", "r2", "accuracy", "log-loss", "f1" or "auc". With it, the name
             under which its values are shown.
-        higher_is_better: Whether `evaluate` returns scores instead of losses. By default, lower is better.
-        best: The value of a perfect model, such as 0 for an error. By default 0 or 1, if your module's values show
-            that limit.
+        higher_is_better: Whether `evaluate` returns scores instead of losses. Your own `evaluate` needs this or `best`.
+        best: The value of a perfect model, such as 0 for an error, which also shows the direction. A built-in metric
+            has its own. Without it, equal steps towards the goal earn about the same.
         call: What the evaluator's `model` computes instead of `forward`: one of the module's methods or its name, or a
             torch function `call(module, *inputs)`. Use a function to reduce large outputs, such as logits to losses.
         data: Public arrays, bytes or `Path`s by name, such as a vocabulary, of up to 64 MiB. `evaluate` and `generate`
@@ -81,7 +81,7 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
             loaded into `module`. Its metric, direction, best value, goal, texts and licence are the defaults.
         network: The network that the project must suit. By default that of the profile in use, if there is one.
         packages: Let the evaluator import pure-Python libraries, and your own modules of these names. They are
-            published with the project. An empty list packs only libraries. This needs a `goal`.
+            published with the project. An empty list packs only libraries.
         tokenizer: The tokenizer of a causal language model, which is then scored on the answers that it writes. The
             file `evaluator` defines `tasks(rng, n)` instead, and may define a function `reward` as TRL takes it.
         max_new_tokens: With `tokenizer`: the length of the longest completion.
@@ -90,8 +90,8 @@ def create_continuous(  # noqa: PLR0913  (the options of `project init`)
         The module's two scores, the derived terms, and any warnings.
 
     Raises:
-        Invalid: The folder is not empty, the goal is no better than your module, or operators could not reproduce your
-            score. The message names the cause.
+        Invalid: The folder is not empty, the goal is missing or no better than your module, or operators could not
+            reproduce your score. The message names the cause.
 
     Example:
         print(zarathustra.create_continuous("burgers", trained, torch.zeros(1, 64), "evaluator.py", goal=1e-5, best=0))

@@ -15,34 +15,25 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
+from zarathustra.sdk.continuous.direction import STATE_DIRECTION, infer_direction
 
 CHOOSE_DIRECTION: Final = "pass higher_is_better=True or False (--higher-is-better or --lower-is-better)"
 SCORE_NAMES: Final = re.compile(r"reward|return|score|accura|\bacc\b|\bcorrect|fidelity|profit|success|psnr", re.I)
 MIN_ERRORS: Final = 8  # in a batch; with fewer, even a perfect model ties with the champion on too many batches
 # Shares of the baseline's distance from the best value.
 SUGGESTED_DISTANCE: Final = 1e-3
-NEAR_LIMIT: Final = 1e-4
 MIN_IMPROVEMENT: Final = 2e-3  # any less would drown in the differences between operators' CPUs
 
 
 @dataclass(frozen=True)
 class Objective:
-    """The owner's statements about the metric. `limit` is the perfect value of a built-in metric."""
+    """What the owner has stated about the metric. A built-in metric brings its direction and its best value."""
 
     name: str
     is_higher_better: bool | None = None
     goal: float | None = None
-    stated_best: float | None = None
-    limit: float | None = None
-
-    @property
-    def best(self) -> float | None:
-        return self.limit if self.stated_best is None else self.stated_best
-
-    @property
-    def sign(self) -> int:
-        """The factor that turns a value into a loss."""
-        return -1 if self.is_higher_better else 1
+    best: float | None = None
+    is_built_in: bool = False
 
 
 @dataclass(frozen=True)
@@ -63,21 +54,18 @@ class Baseline:
 
 
 def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) -> tuple[ScoreScale, list[str]]:
-    """Return the scale of a project with a goal, and warnings. Raises Invalid(BAD_TERMS) if the goal is unsuitable."""
-    goal = objective.goal
-    if goal is None or not isfinite(goal):
+    """Return the project's scale, and warnings. Raises Invalid if the goal is missing or unsuitable."""
+    goal, best = objective.goal, objective.best
+    if goal is None:
+        raise Invalid(Reason.BAD_ARGUMENT, _ask_for_goal(baseline, objective, batch_rounds))
+    if not isfinite(goal):
         raise Invalid(Reason.BAD_TERMS, f"the goal must be a finite number, not {goal}")
-    _require_improvement(baseline, objective, goal)
-    warnings = _check_direction(baseline, objective, goal)
-    best = _find_limit(baseline, objective.sign, goal) if objective.best is None else objective.best
+    sign = find_loss_sign(baseline, objective)
+    _require_improvement(baseline, objective, goal, sign)
     if best is None:
-        linear = (
-            f"The best possible {objective.name} is unknown, so equal steps towards the goal earn about the same, and "
-            "late progress earns little. To pay for every halving of the error, set `best` (--best) to a perfect "
-            "model's value, such as 0 for a squared error."
-        )
-        return ScoreScale(objective.name, goal, 1 / (baseline.mean - goal), goal), [*warnings, linear]
-    _require_room(baseline, objective, goal, best)
+        return ScoreScale(objective.name, goal, 1 / (baseline.mean - goal), goal), []
+    _require_room(baseline, objective.name, goal, best, sign)
+    warnings = []
     if goal == best:
         goal = suggest_goal(baseline, best, batch_rounds)
         warnings.append(
@@ -85,6 +73,14 @@ def choose_scale(baseline: Baseline, objective: Objective, batch_rounds: int) ->
         )
     warnings += _check_resolution(baseline, best, goal, batch_rounds)
     return ScoreScale(objective.name, best, 1 / (goal - best), goal), warnings
+
+
+def find_loss_sign(baseline: Baseline, objective: Objective) -> int:
+    """Return the factor that turns a value into a loss. Raises Invalid if `best` does not show the direction."""
+    is_higher_better = objective.is_higher_better
+    if is_higher_better is None and objective.best is not None:
+        is_higher_better = infer_direction(objective.best, baseline.mean, baseline.extremes, objective.goal)
+    return -1 if is_higher_better else 1
 
 
 def suggest_goal(baseline: Baseline, best: float, batch_rounds: int = 1) -> float:
@@ -95,57 +91,57 @@ def suggest_goal(baseline: Baseline, best: float, batch_rounds: int = 1) -> floa
     return float(Decimal(repr(float(best))) + Decimal(f"{copysign(remaining, baseline.mean - best):.2g}"))
 
 
-def _require_improvement(baseline: Baseline, objective: Objective, goal: float) -> None:
-    if objective.sign * goal < objective.sign * baseline.mean:
+def _ask_for_goal(baseline: Baseline, objective: Objective, batch_rounds: int) -> str:
+    """Return the error for a missing goal, with one that the owner could choose."""
+    name, mean, best = objective.name, baseline.mean, objective.best
+    why = f"pass `goal` (--goal), the {name} that earns the whole reward. Your module's {name} is {mean:.4g}"
+    if best is not None:
+        if mean == best:
+            return f"{why}, which is already perfect"
+        return f"{why}, so you could choose goal={suggest_goal(baseline, best, batch_rounds)!r}"
+    example = _choose_example_of_best(mean, is_higher_better=bool(objective.is_higher_better))
+    goal = suggest_goal(baseline, example, batch_rounds)
+    advice = f"{why}. If a perfect model's were {example:g}, you could choose goal={goal!r} and best={example:g}"
+    return advice if objective.is_higher_better is not None else f"{advice}. {STATE_DIRECTION}"
+
+
+def _choose_example_of_best(mean: float, *, is_higher_better: bool) -> float:
+    """Return the nearest of 0, ±1, ±10, ±100 and so on that is better than the mean. It serves only in a message."""
+    sign = 1 if is_higher_better else -1
+    if sign * mean < 0:
+        return 0.0
+    size = 1.0
+    while size <= abs(mean):
+        size *= 10
+    return sign * size
+
+
+def _require_improvement(baseline: Baseline, objective: Objective, goal: float, sign: int) -> None:
+    if sign * goal < sign * baseline.mean:
         return
-    direction, opposite = ("higher", "lower") if objective.is_higher_better else ("lower", "higher")
+    direction, opposite = ("higher", "lower") if sign < 0 else ("lower", "higher")
     why = (
         f"the goal of {goal:g} is no better than your module's {objective.name} of {baseline.mean:g}, since "
         f"{direction} is better. Check its unit, or choose a {direction} goal"
     )
-    if objective.limit is None:
-        option = f"higher_is_better={not objective.is_higher_better} (--{opposite}-is-better)"
-        why += f". If {opposite} is better, pass {option}"
+    if not objective.is_built_in:
+        why += f". If {opposite} is better, correct `best` (--best) or `higher_is_better` (--{opposite}-is-better)"
     raise Invalid(Reason.BAD_TERMS, why)
 
 
-def _check_direction(baseline: Baseline, objective: Objective, goal: float) -> list[str]:
-    """Warn if only the goal says that lower is better, since its unit may be wrong, as with 0.99 for a percentage.
-
-    Raises Invalid(BAD_SETTING) if the metric's name says the opposite.
-    """
-    if objective.is_higher_better is not None:
-        return []
-    change = f"for lowering the {objective.name} from {baseline.mean:g} to {goal:g}"
-    if SCORE_NAMES.search(objective.name):
-        raise Invalid(Reason.BAD_SETTING, f"this goal would pay {change}: check its unit, and {CHOOSE_DIRECTION}")
-    return [] if objective.best == 0 else [f"You stated no direction, so you will pay {change}: {CHOOSE_DIRECTION}."]
-
-
-def _require_room(baseline: Baseline, objective: Objective, goal: float, best: float) -> None:
-    if objective.sign * goal < objective.sign * best:
-        why = f"the goal of {goal:g} is beyond the best possible {objective.name}, {best:g}"
-        raise Invalid(Reason.BAD_TERMS, f"{why}: check `goal`, `best`, and whether higher or lower is better")
+def _require_room(baseline: Baseline, name: str, goal: float, best: float, sign: int) -> None:
+    if sign * goal < sign * best:
+        raise Invalid(
+            Reason.BAD_TERMS,
+            f"the goal of {goal:g} is beyond the best possible {name}, {best:g}. It must lie between that and your "
+            f"module's {baseline.mean:g}: check `goal` (--goal), `best` (--best), and their unit",
+        )
     if abs(baseline.mean - goal) < MIN_IMPROVEMENT * abs(baseline.mean - best):
         raise Invalid(
             Reason.BAD_TERMS,
-            f"the goal of {goal:g} is within {MIN_IMPROVEMENT:.1%} of your module's {objective.name} of "
-            f"{baseline.mean:g}, measured from the best value, {best:g}. Choose a harder goal, or a `best` that "
-            "models can really reach",
+            f"the goal of {goal:g} is within {MIN_IMPROVEMENT:.1%} of your module's {name} of {baseline.mean:g}, "
+            f"measured from the best value, {best:g}. Choose a harder goal, or a `best` that models can really reach",
         )
-
-
-def _find_limit(baseline: Baseline, sign: int, goal: float) -> float | None:
-    """Return 0 or 1 if the baseline's values touch it without crossing it, as errors and accuracies do.
-
-    Positive losses alone prove no limit, because a log-likelihood changes its sign only once the model is good.
-    """
-    lowest_loss = min(sign * extreme for extreme in baseline.extremes)
-    for limit in (0.0, -float(sign)):
-        is_touched = 0 <= lowest_loss - sign * limit <= NEAR_LIMIT * abs(baseline.mean - limit)
-        if is_touched and sign * goal >= sign * limit:
-            return limit
-    return None
 
 
 def _check_resolution(baseline: Baseline, best: float, goal: float, batch_rounds: int) -> list[str]:

@@ -29,7 +29,7 @@ class Plan:
     settings: Mapping[str, float]
     effort: Effort
     warnings: Sequence[str]
-    spare_calls: int = 0  # in each round of a project with a goal, beyond the baseline's
+    spare_calls: int = 0  # in each round, beyond the baseline's
 
     def without_spare_calls(self) -> "Plan":
         return replace(self, effort=replace(self.effort, times=self.effort.times - self.spare_calls), spare_calls=0)

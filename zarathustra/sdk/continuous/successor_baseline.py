@@ -20,7 +20,8 @@ from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous import limits, supervised
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
-from zarathustra.sdk.continuous.evaluator import FEW_SAMPLES, validate_evaluator
+from zarathustra.sdk.continuous.evaluator import FEW_SAMPLES, build_objective, validate_evaluator
+from zarathustra.sdk.continuous.goals import find_loss_sign
 from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays, observe_calls, run_round
 from zarathustra.sdk.continuous.signature import find_signature
 from zarathustra.sdk.continuous.successors import PublicModel, inherit_options, load_last_champion, require_network
@@ -93,7 +94,7 @@ def is_better(losses: Array, incumbent: Array, *, has_collapsed: bool) -> bool:
     return bool(losses.mean() < incumbent.mean() and (leads_in_most or has_collapsed))
 
 
-@dataclass(frozen=True)
+@dataclass
 class _PairedTest:
     """Scores models in torch, all on the same rounds. `samples` is the size of a round for a built-in metric."""
 
@@ -104,6 +105,7 @@ class _PairedTest:
     samples: int
     rounds: int
     seed: Seed = field(default_factory=lambda: Seed(secrets.token_bytes(32)))
+    sign: int = 0  # turns a value into a loss; the first model's values settle it for all
 
     def score(self, model: PublicModel) -> Array:
         """Return a loss for each round. It is infinite for a model that could not be submitted."""
@@ -119,16 +121,17 @@ class _PairedTest:
         model = TorchModel(apply_call(self.module, options.call), self.example)
         signature = find_signature(*observe_calls(file, model))
         declared = limits.read_declared_settings(file)
-        is_higher_better = options.higher_is_better
+        metric = None
         if not file.find_function("evaluate"):
             metric = supervised.find_metric(options.metric or "")
             samples = int(declared.get("SAMPLES", min(max(self.samples, FEW_SAMPLES), limits.LARGE_ROUND)))
             file = supervised.add_evaluate(file, signature.model, generate_arrays(file, FEW_SAMPLES), metric, samples)
-            is_higher_better = metric.is_higher_better
         keys = [get_round_key(self.seed, number) for number in range(self.rounds)]
         rounds = [run_round(file, signature, key, options.metric) for key in keys]
-        means = TorchTrial(self.seed, rounds, declared.get("LOSS_RANGE", inf)).means
-        return -means if is_higher_better else means
+        baseline = TorchTrial(self.seed, rounds, declared.get("LOSS_RANGE", inf)).baseline
+        if not self.sign:
+            self.sign = find_loss_sign(baseline, build_objective(metric, options, baseline.mean))
+        return self.sign * baseline.means
 
 
 async def _iter_earlier_models(

@@ -11,7 +11,7 @@ from zarathustra.formats.gain_texts import describe_next_step
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
-from zarathustra.sdk.continuous.terms import Offer
+from zarathustra.sdk.continuous.terms import Offer, get_goal_score
 from zarathustra.sdk.continuous.trial import TorchTrial
 from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
@@ -28,7 +28,7 @@ def describe_scoring(
     measure, plan = spec.measure, prepared.plan
     in_torch, as_operator = prepared.trial.means.mean(), measure.to_value(baseline)
     calls = "once" if plan.effort.times == 1 else f"{plan.effort.times:,} times"
-    clip = _describe_clip(spec, prepared)
+    clip = _describe_clip(prepared.trial)
     notes = {
         "baseline": f"{measure.name} {in_torch:.6g} in torch, and {as_operator:.6g} as operators compute it",
         "goal": _describe_goal(measure),
@@ -40,7 +40,7 @@ def describe_scoring(
             f"your test uses {needed:,} of those calls. The rest allow for longer episodes with a better model, and "
             f"add {spare_cost} to the fee. To change the limit, set CALLS in your evaluator."
         )
-    if measure.goal is not None and prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
+    if prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
         notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
     notes["failures"] = describe_visibility(plan.effort.rounds * prepared.trial.baseline.samples)
@@ -51,19 +51,12 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
     """Describe the rewards and the owner's deposit."""
     show, measure = terms.currency.format, spec.measure
     reward = show(terms.max_reward)
-    if measure.goal is None:
-        min_gain = measure.format_gain(terms.min_gain)
-        notes = {"reward": f"{reward} for a perfect model, and in proportion for any gain from {min_gain}"}
-    else:
-        first_step = describe_next_step(measure, baseline, terms, terms.currency)
-        notes = {
-            "reward": f"{reward} for the whole way to the goal; {first_step}",
-            "beyond it": f"gains past the goal are paid too: up to {reward} for a win, and {show(terms.pool)} in all",
-            "cap": describe_cap(terms, terms.currency),
-            "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
-        }
+    first_step = describe_next_step(measure, baseline, terms, terms.currency)
     return {
-        **notes,
+        "reward": f"{reward} for the whole way to the goal; {first_step}",
+        "beyond it": f"gains past the goal are paid too: up to {reward} for a win, and {show(terms.pool)} in all",
+        "cap": describe_cap(terms, terms.currency),
+        "entry": f"{terms.rounds} rounds; a miss costs {show(terms.fee)}, and a worse model {show(terms.bond)}",
         "deposit": f"{show(terms.pool)} for rewards and {show(terms.budget)} for fees; you get back what is left",
         "open for": offer.duration,
         "licence": spec.metadata.licence,
@@ -73,7 +66,7 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
 def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], terms: Terms) -> list[str]:
     """Warn if the baseline's rounds vary so much that the price of a gain is uncertain, or that luck pays."""
     mean, error = trial.means.mean(), 2 * trial.means.std() / len(trial.means) ** 0.5
-    end = 0 if measure.goal is None else measure.to_score(measure.goal)
+    end = get_goal_score(measure)
     spread = abs(measure.to_score(mean + error) - measure.to_score(mean - error)) / 2
     warnings = []
     if (share := spread / abs(end - measure.to_score(mean))) > NOISY:
@@ -81,8 +74,6 @@ def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], te
             f"Your module's {measure.name} is known only to within {error:.2g}, so the reward for a gain may be "
             f"off by {share:.0%}. Use more samples in each call of evaluate."
         )
-    if measure.goal is None:
-        return warnings
     if trial.values.min() == trial.values.max():
         warnings.append(SOLVES_NOTHING)
     warnings += check_test_noise(terms, compute_standard_error(scores, terms.rounds))
@@ -94,17 +85,15 @@ def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], te
 
 def _describe_goal(measure: Measure) -> str:
     direction = "lower is better" if measure.factor < 0 else "higher is better"
-    perfect = f"a perfect model has {measure.offset:g}"
-    if measure.goal is None:
-        return f"{direction}, and {perfect}"
-    return f"{measure.format_goal()}; {direction}" + (f", and {perfect}" if measure.pays_for_ratios else "")
+    if measure.pays_for_ratios:
+        return f"{measure.format_goal()}; {direction}, and a perfect model has {measure.offset:g}"
+    return (
+        f"{measure.format_goal()}; {direction}. Equal steps earn about the same; to pay for every halving of the "
+        "error instead, pass `best` (--best)"
+    )
 
 
-def _describe_clip(spec: ProjectSpec, prepared: PreparedEvaluator) -> str:
-    if loss_range := spec.python_evaluator.loss_range:
-        return f"one sample counts as at most {loss_range / abs(prepared.plan.scale.scale):.4g} worse than perfect"
-    if prepared.trial.highest_loss < float("inf"):
-        return f"your LOSS_RANGE caps each value at {prepared.trial.highest_loss:g}"
-    if spec.measure.goal is None:
-        return "operators compare the rounds' means, so single samples are not capped"
+def _describe_clip(trial: TorchTrial) -> str:
+    if trial.highest_loss < float("inf"):
+        return f"your LOSS_RANGE caps each value at {trial.highest_loss:g}"
     return "no value is clipped"

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from math import ceil
-from typing import Final
+from typing import Final, cast
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH
@@ -18,7 +18,6 @@ from zarathustra.formats.measures import ONE, Measure
 from zarathustra.sdk.accounts.amounts import resolve_amount
 from zarathustra.sdk.competitions.creating.network_defaults import adapt_options
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
-from zarathustra.sdk.continuous import without_goal
 from zarathustra.sdk.continuous.prices import derive_prices
 from zarathustra.sdk.network.client import OpenReader
 from zarathustra.sdk.network.config import Network
@@ -28,17 +27,12 @@ from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
 
 REVEAL_SECONDS: Final = 2_400
 
-LINEAR_RULE: Final = 'reward_rule = "linear"'
-CAPPED_RULE: Final = """\
-reward_rule = "capped"  # all rewards together are limited by the champion's progress since the baseline
-allow_uncapped = true  # publish without the cap if the network's contracts are too old for it"""
-
 TERMS: Final = """\
 # The project's rewards and rules. See docs/reference/continuous.md.
 {token}
 # A new champion earns reward_rate for each 0.000001 of its proven gain in the on-chain score.
 # The whole way from the baseline's {baseline} to {best} earns max_reward, in one step or in many.
-{rule}
+reward_rule = "capped"  # all rewards together are limited by the champion's progress since the baseline
 reward_rate = "{rate}"
 max_reward = "{reward}"
 pool = "{pool}"  # submissions stop once this is below max_reward; you get back what is not won
@@ -85,24 +79,24 @@ async def fetch_offer(reward: str, duration: Deadline, network: Network | None, 
     return Offer(amount, format_duration(market.deadline - now).replace(",", ""), market)
 
 
+def get_goal_score(measure: Measure) -> Micro:
+    """Return the on-chain score of a new project's goal."""
+    return measure.to_score(cast(float, measure.goal))
+
+
 def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, rounds: int, work: int) -> bytes:
-    """Return terms that pay the whole reward for reaching the goal or, without one, a perfect score.
+    """Return terms that pay the whole reward for reaching the goal.
 
     `scores` are those of the baseline's trial rounds, and `work` is the cost estimate for scoring one model.
     """
     market, reward, baseline = offer.market, offer.reward, measure.average(scores)
     token, show = market.token, partial(market.token.format, grouped=False)
-    if measure.goal is None:
-        end = 0
-        prices = without_goal.derive_prices(reward, offer.compute_cost(work), -baseline)
-    else:
-        end = measure.to_score(measure.goal)
-        prices = derive_prices(reward, offer.compute_cost(work), end - baseline, scores, rounds)
+    end = get_goal_score(measure)
+    prices = derive_prices(reward, offer.compute_cost(work), end - baseline, scores, rounds)
     return TERMS.format(
         token="" if token == ETH else f'\ntoken = "0x{token.address.hex()}"  # {token.symbol}\n',
         baseline=measure.format_score(baseline),
         best=measure.format_score(end),
-        rule=LINEAR_RULE if measure.goal is None else CAPPED_RULE,
         rate=show(prices.rate),
         reward=show(reward),
         pool=show(2 * reward),

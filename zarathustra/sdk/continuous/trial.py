@@ -118,7 +118,7 @@ def explain_failure(error: Invalid | Retry, *, has_packages: bool) -> Invalid:
     if error.reason in (*UNFINISHED, Reason.TOO_EXPENSIVE):
         advice = "Use fewer samples or steps"
     elif error.reason is Reason.NOT_FINITE:
-        advice = "If it expects NaN or infinite outputs, set HANDLES_NON_FINITE = True in it, and pass a goal"
+        advice = "If it expects NaN or infinite outputs, set HANDLES_NON_FINITE = True in it"
     details = dict(error.details)
     if "detail" in details:  # the format's declaration has moved the owner's code down by a line
         details["detail"] = re.sub(r"^line ([1-9]\d*)", lambda line: f"line {int(line[1]) - 1}", str(details["detail"]))

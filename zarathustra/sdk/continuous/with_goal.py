@@ -35,7 +35,7 @@ def plan_scoring(
     `longest_round_seconds` is the time of a perfect model's round, if that is known.
     """
     if unused := sorted(declared.keys() & {"LEVEL", "DIFFERENCE_RANGE"}):
-        why = f"{unused[0]} tunes a significance test, which a project with a goal does not use: remove or rename it"
+        why = f"{unused[0]} tunes a significance test, which this project does not use: remove or rename it"
         raise Invalid(Reason.BAD_SETTING, why)
     samples = limits.count_samples(trial.rounds)
     if "CALLS" in declared:  # the owner has chosen the budget
@@ -44,7 +44,7 @@ def plan_scoring(
     if not needed <= (calls := int(declared.get("CALLS", needed))) <= MOST_CALLS:
         why = f"CALLS is {calls:,}, but must be from {needed:,}, which your module needs, to {MOST_CALLS:,}"
         raise Invalid(Reason.BAD_SETTING, f"{why}: change, remove or rename it")
-    may_need_more = "CALLS" not in declared and objective.limit is None
+    may_need_more = "CALLS" not in declared and not objective.is_built_in
     round_seconds = max(longest_round_seconds, min(trial_round.seconds for trial_round in trial.rounds))
     effort = _choose_effort(
         architecture, Effort(samples, ROUNDS, times=calls), trial, round_seconds, may_need_more=may_need_more

@@ -34,7 +34,7 @@ def _scaled_losses(model, rng{data}):
 
 
 def evaluate(model, rng{data}):
-    return {result}
+    return -_np.arcsinh(_scaled_losses(model, rng{data}).mean())
 '''
 RESTORE_TYPES: Final = '''
 _TYPES_TO_RESTORE = {types!r}
@@ -92,12 +92,9 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
         data=data,
         restorer=_write_restorer(evaluator),
         own_data=", _restore_types(data)" if evaluator.restored_types else data,
-        result=_write_result(wrapper, f"_scaled_losses(model, rng{data})"),
     )
     source = own.replace(DECLARATION, "").replace(GOAL_DECLARATION, "").rstrip() + added
-    declaration = DECLARATION if wrapper.scale.goal is None else GOAL_DECLARATION
-    if wrapper.packed_data:
-        declaration = PACKAGES_DECLARATION
+    declaration = PACKAGES_DECLARATION if wrapper.packed_data else GOAL_DECLARATION
     # Imports from `__future__` must come first, and take their line with them.
     return "".join([*FUTURE.findall(source), f"{declaration}\n", FUTURE.sub("", source)]).encode()
 
@@ -139,9 +136,3 @@ def _write_restorer(evaluator: OwnFile) -> str:
         return ""
     restorer = RESTORE_TYPES.format(types=dict(evaluator.restored_types))
     return restorer + RESTORE_FOR_TRAINING if evaluator.find_function("generate") else restorer
-
-
-def _write_result(wrapper: Wrapper, losses: str) -> str:
-    if wrapper.scale.goal is not None:
-        return f"-_np.arcsinh({losses}.mean())"
-    return losses if "LOSS_RANGE" in wrapper.settings else f"-{losses}.mean()"

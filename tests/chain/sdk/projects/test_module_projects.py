@@ -9,6 +9,7 @@ import torch
 
 from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.market import ACCOUNTS, OWNER, Verdict
+from tests.kit.saved_projects import write_project_without_a_goal
 from zarathustra import create_continuous
 from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.core.errors import Invalid
@@ -29,13 +30,9 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 GENERATE = "def generate(rng, n):\n    x = rng.choice([-1.0, 1.0], (n, 1))\n    return x, 1e-4 * x\n"
 
 
-async def test_contributor_gets_the_published_source_the_owners_metric_and_the_real_reward(
-    market, tmp_path, monkeypatch
-):
+async def test_saved_project_without_a_goal_is_published_pulled_and_dry_run(market, tmp_path, monkeypatch):
     own, pulled, module = tmp_path / "own", tmp_path / "pulled", torch.nn.Linear(1, 1, bias=False)
-    torch.nn.init.zeros_(module.weight)
-    (tmp_path / "evaluator.py").write_text(GENERATE)
-    create_continuous(own, module, torch.ones(1, 1), tmp_path / "evaluator.py", metric="mse")
+    write_project_without_a_goal(own)
     (own / "model.py").write_text("raise SystemExit")
     files, owner = load_artefacts(own), open_account(market, ACCOUNTS[OWNER])
     network = replace(owner.reader.network, is_private=True)
@@ -49,20 +46,20 @@ async def test_contributor_gets_the_published_source_the_owners_metric_and_the_r
     await pull_project(owner.reader, project_id, pulled)
     for name in ("model.py", "sample.safetensors"):
         assert (pulled / name).read_bytes() == (own / name).read_bytes()
-    for text in ("1.000e-8", "up to 0.1 ETH", "network admit", "outside the sandbox"):
+    for text in ("MAE 1.000", "up to 0.1 ETH", "network admit", "outside the sandbox"):
         assert text in (pulled / "brief.md").read_text()
 
     monkeypatch.setattr(dry_runs, "MAX_DRAWINGS", 1)
-    weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[5e-5]])})
+    weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[0.75]])})
     rows = describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))
-    assert rows["challenger"].endswith(" 2.500e-9")
+    assert rows["challenger"].endswith(" 0.2500")
     assert rows["reward"].startswith("0.07")
     assert rows["reward"].endswith("up to 0.1 ETH now")
     assert "warning" not in rows
-    weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1.0]])})
+    weights, _ = await convert_model(owner.reader, project_id, {"weight": torch.tensor([[1000.0]])})
     assert "clipped" in describe_trial(await dry_runs.try_model(owner.reader, project_id, weights))["warning"]
 
-    torch.nn.init.ones_(module.weight)
+    torch.nn.init.constant_(module.weight, 1000)
     with print_warnings((printed := []).append):
         for entry, warnings in ((module, 0), (torch.nn.Sequential(module, torch.nn.Tanh()), 1)):
             assert (await convert_model(owner.reader, project_id, entry))[0] == weights

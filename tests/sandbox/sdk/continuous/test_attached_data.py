@@ -31,9 +31,9 @@ def build_zero():
     return module
 
 
-@pytest.mark.parametrize(("mask", "goal"), [(MASK, 0.1), (torch.tensor(MASK), None)], ids=["array", "tensor, no goal"])
-def test_masks_and_doubles_keep_their_types(tmp_path, mask, goal):
-    draft = create(tmp_path, build_zero(), MASKED, data={"values": VALUES, "mask": mask}, metric="mae", goal=goal)
+@pytest.mark.parametrize("mask", [MASK, torch.tensor(MASK)], ids=["array", "tensor"])
+def test_masks_and_doubles_keep_their_types(tmp_path, mask):
+    draft = create(tmp_path, build_zero(), MASKED, data={"values": VALUES, "mask": mask}, metric="mae", goal=0.1)
 
     assert draft.operator_score == pytest.approx(8.5, rel=1e-4)
     assert zarathustra.generate_data(tmp_path / "project", 2)[1].tolist() == [8.5, 8.5]

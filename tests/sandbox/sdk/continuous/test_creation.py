@@ -12,7 +12,8 @@ from torch import nn
 import zarathustra
 from zarathustra.chain.block_time import EthereumBlocks
 from zarathustra.cli.main import main
-from zarathustra.core.promotion import LEVEL, compute_gain, mean_score
+from zarathustra.core.promotion import mean_score
+from zarathustra.core.statistics.worst_half import compute_proven_gain
 from zarathustra.files.weights import encode_weights
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
@@ -39,6 +40,7 @@ def create(tmp_path, monkeypatch):
 
     def run(source, module=None, **options):
         (tmp_path / "test.py").write_text(dedent(source))
+        options = {"goal": 0, "best": 0} | options
         draft = zarathustra.create_continuous("project", module or build_line(0), None, "test.py", **options)
         return draft, load_project(tmp_path / "project", None)
 
@@ -56,12 +58,12 @@ def challenge(project, module):
 
     weights = encode_weights(module.state_dict(), files.spec.fixed_architecture, files.base)
     champion, challenger = asyncio.run(score(files.parameters, weights))
-    gain = compute_gain(champion, challenger, k=0, alpha_ppm=1, level=LEVEL).lower_bound
+    gain = compute_proven_gain(champion.scores, challenger.scores)
     reward = min(terms.max_reward, terms.reward_rate * gain) if gain >= terms.min_gain else 0
     return files.spec.measure.to_value(mean_score(challenger.scores)), reward / 1e18
 
 
-def test_tiny_losses_are_paid_in_proportion_and_the_owners_names_keep_their_meaning(create):
+def test_tiny_losses_are_paid_and_the_owners_names_keep_their_meaning(create):
     source = """
         '''A line.'''
         from __future__ import annotations
@@ -75,11 +77,10 @@ def test_tiny_losses_are_paid_in_proportion_and_the_owners_names_keep_their_mean
         if __name__ == "__main__":
             import matplotlib
     """
-    draft, project = create(source, reward="2 ETH", duration="10d")
+    draft, project = create(source, goal=2.25e-12, reward="2 ETH", duration="10d")
 
     assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5, abs=0)
-    assert challenge(project, build_line(1.5)) == pytest.approx((2.25e-12, 1.45), rel=0.08, abs=0)
-    assert project.artefacts.spec.python_evaluator.loss_range
+    assert challenge(project, build_line(1.5)) == pytest.approx((2.25e-12, 2), rel=0.08, abs=0)
     assert project.artefacts.spec.metadata.description == "A line."
     assert project.terms.open_blocks == 72_000
     assert isinstance(project.terms.open_blocks, EthereumBlocks)  # so it is ten days on any chain
@@ -94,9 +95,9 @@ def test_likelihood_that_turns_negative_only_for_good_models_is_not_clipped(crea
             log_sigma = model(np.ones((512, 1)))[:, 0]
             return 0.9 + log_sigma + 0.5 * (rng.normal(0, np.exp(-4), 512) / np.exp(log_sigma)) ** 2
     """
-    draft, project = create(source)
+    draft, project = create(source, goal=-2.5, best=None, higher_is_better=False)
 
-    assert "which is a guess" in draft.warnings[0]
+    assert "Equal steps" in draft.notes["goal"]
     assert challenge(project, build_line(-4)) == pytest.approx((-2.6, 1), rel=0.02)
 
 
@@ -108,9 +109,9 @@ def test_better_policy_may_play_longer_episodes_than_the_baseline(create):
                 state, steps = 2 * state + model(state), steps + 1  # one sample, without a batch axis
             return steps
     """
-    draft, project = create(source, higher_is_better=True, best=60)
+    draft, project = create(source, goal=59, best=60)
 
-    assert "set CALLS" in draft.warnings[0]
+    assert "Set CALLS" in draft.warnings[0]
     assert challenge(project, build_line(-2)) == pytest.approx((60, 1), rel=0.03)
 
 
@@ -166,7 +167,7 @@ class Centered(nn.Linear):
 
 def test_module_for_one_sample_is_accepted_and_its_noisy_score_is_named(create):
     source = "def evaluate(model, rng): return abs(model(rng.normal(size=2))) * rng.normal() ** 2"
-    draft, _ = create(source, Centered(2, 2), best=0)
+    draft, _ = create(source, Centered(2, 2), goal=0.001)
 
     assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5)
     assert "known only to within" in " ".join(draft.warnings)
@@ -197,10 +198,8 @@ def test_limits_of_float32_are_named_and_masks_stay_boolean(create):
     ("source", "message"),
     [
         ("import numpy" + SQUARED_ERROR.replace("rng.", "numpy.random.default_rng(1)."), "same for every seed"),
-        (SQUARED_ERROR.replace("(model(x) - x) ** 2", "abs(model(x) - x).mean()"), "a loss or a score"),
-        (SQUARED_ERROR.replace("(model(x) - x) ** 2", "(model(x) > 0) == (x > 0)"), "does not look like a loss"),
         (SQUARED_ERROR.replace("** 2", "** 2, x"), "found tuple"),
-        (SQUARED_ERROR.replace("** 2", "* 0"), "nothing is left"),
+        (SQUARED_ERROR.replace("** 2", "* 0"), "no better than your module"),
         (SQUARED_ERROR.replace("** 2", "** two"), "test.py, line 4: NameError"),
         ("import torch" + SQUARED_ERROR, "import"),
         ("open('test.py').close()" + SQUARED_ERROR, "sandbox"),
@@ -210,6 +209,20 @@ def test_limits_of_float32_are_named_and_masks_stay_boolean(create):
 def test_unusable_evaluator_is_refused_before_anything_is_written(create, tmp_path, source, message):
     with pytest.raises(zarathustra.Invalid, match=message):
         create(source)
+    assert not (tmp_path / "project").exists()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"goal": None}, r"pass `goal` \(--goal\).* loss is (0\.9|1).* goal=0\.00\d+$"),
+        ({"goal": None, "best": None}, r"goal=0\.00\d+ and best=0\. Pass `best`"),
+        ({"goal": 0.1, "best": None}, "could return losses or scores"),
+    ],
+)
+def test_missing_goal_or_direction_is_refused_with_a_suggestion(create, tmp_path, options, message):
+    with pytest.raises(zarathustra.Invalid, match=message):
+        create(SQUARED_ERROR, **options)
     assert not (tmp_path / "project").exists()
 
 
@@ -228,10 +241,10 @@ def test_command_makes_a_project_from_windows_files_and_a_checkpoint(tmp_path, c
     (tmp_path / "data.py").write_text(generate, encoding="utf-8-sig", newline="\r\n")
     (tmp_path / "net.py").write_text("from torch.nn import Linear\nprint('loaded')\n", newline="\r\n")
     torch.save(build_line(3).state_dict(), "best.pt")
-    options = "--metric MAE --module net.py:Linear(1,1,False) --evaluator data.py --weights best.pt --json"
+    options = "--metric MAE --goal 0.01 --module net.py:Linear(1,1,False) --evaluator data.py --weights best.pt"
 
     with pytest.raises(SystemExit) as ended:
-        main(["project", "init", "project", *options.split()])
+        main(["project", "init", "project", *options.split(), "--json"])
 
     assert not ended.value.code
     assert json.loads(capsys.readouterr().out)["operator_score"] == pytest.approx(0.25)

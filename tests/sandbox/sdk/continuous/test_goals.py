@@ -1,4 +1,4 @@
-"""Tests that the owner's own code decides in a project with a goal."""
+"""Tests that the owner's own code decides."""
 
 import pytest
 
@@ -26,18 +26,8 @@ def evaluate(model, rng):
 CAPPED = "np.where(np.isfinite(error), error.clip(max=3), 3)"
 
 
-def test_reward_that_is_taken_for_a_loss_is_refused_with_a_goal_and_flagged_without(tmp_path):
-    with pytest.raises(Invalid, match="If higher is better, pass higher_is_better=True"):
-        OwnedProject(tmp_path, REWARD, build_linear(0), goal=0.99)
-
-    warnings = " ".join(OwnedProject(tmp_path, REWARD, build_linear(0)).draft.warnings)
-
-    assert "higher ones might be better" in warnings
-    assert "old rule" in warnings
-
-
-def test_score_earns_the_whole_reward_at_its_goal_and_the_bond_is_five_fees(tmp_path):
-    project = OwnedProject(tmp_path, REWARD, build_linear(0), goal=1 - 0.01 / 3, higher_is_better=True)
+def test_best_shows_that_a_score_must_rise_and_its_goal_earns_the_whole_reward(tmp_path):
+    project = OwnedProject(tmp_path, REWARD, build_linear(0), goal=1 - 0.01 / 3, best=1)
 
     worse, better = project.submit(build_linear(-0.5), build_linear(0.9))
 

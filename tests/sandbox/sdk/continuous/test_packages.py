@@ -165,8 +165,6 @@ def test_editable_installation_is_no_library(tmp_path):
         create_with(tmp_path, files, USES.format("import mine", 1), packages=[])
 
 
-def test_packages_need_a_goal_and_without_them_the_format_stays(tmp_path):
-    with pytest.raises(zarathustra.Invalid, match="needs a goal"):
-        create_with(tmp_path, {}, USES.format("", 1), packages=[], goal=None)
+def test_evaluator_without_packages_keeps_its_format(tmp_path):
     create_with(tmp_path, {}, USES.format("", 1))
     assert find_declared_format(load_project(tmp_path / "project").artefacts.evaluator) == EVALUATOR_7

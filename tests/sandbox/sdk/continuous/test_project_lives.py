@@ -80,12 +80,12 @@ LIVES = {
 }
 
 
-def follow(life, folder, *, has_goal):
+def follow(life, folder):
     """Play a project to its goal, and return how it broke the market's promises."""
     models = [life.build(life.ratio**-step) for step in range(life.steps + 1)]
     losses = [compute_own_mean(life.source, model) for model in models]
     goal = losses[-1]
-    project = OwnedProject(folder, life.source, models[0], best=0, goal=goal if has_goal else None)
+    project = OwnedProject(folder, life.source, models[0], best=0, goal=goal)
     assert compute_own_mean(life.source, life.worse) > 1.5 * losses[0]
 
     worse, first, copy, *later = project.submit(life.worse, models[1], *models[1:], is_sandboxed=False)
@@ -108,17 +108,4 @@ def follow(life, folder, *, has_goal):
 
 @pytest.mark.parametrize("name", LIVES)
 def test_project_pays_for_the_owners_mean_all_the_way_to_its_goal(name, tmp_path):
-    assert follow(LIVES[name], tmp_path, has_goal=True) == []
-
-
-@pytest.mark.parametrize(
-    ("name", "fault"),
-    [
-        ("smooth", "late progress earned little"),
-        ("heavy-tailed", "a worse model won"),
-        ("0/1", "a reward is unfair"),
-        ("episodic", "the goal did not earn the reward"),
-    ],
-)
-def test_simulation_fails_under_the_rule_without_a_goal(name, fault, tmp_path):
-    assert fault in follow(LIVES[name], tmp_path, has_goal=False)
+    assert follow(LIVES[name], tmp_path) == []

@@ -1,5 +1,6 @@
 """Tests the scale, the warnings and the prices that follow from an owner's goal."""
 
+import re
 from dataclasses import replace
 from math import asinh, nan
 
@@ -29,22 +30,22 @@ def choose(values, name="value", **statements):
 
 
 @pytest.mark.parametrize(
-    ("values", "is_higher_better", "goal", "best"),
-    [(NORMAL**2, False, 0.01, 0), (-(NORMAL**2), True, -0.01, 0), (HITS, True, 0.99, 1), (-HITS, False, -0.99, -1)],
+    ("values", "goal", "best"),
+    [(NORMAL**2, 0.01, 0), (-(NORMAL**2), -0.01, 0), (HITS, 0.99, 1), (-HITS, -0.99, -1), (1 + NORMAL, 0.2, 0.1)],
 )
-def test_limit_that_the_baseline_touches_is_the_best_value(values, is_higher_better, goal, best):
-    scale, warnings = choose(values, goal=goal, is_higher_better=is_higher_better)
+def test_best_value_implies_the_direction(values, goal, best):
+    scale, warnings = choose(values, goal=goal, best=best)
 
     assert (scale.best, scale.goal, warnings) == (best, goal, "")
     assert (goal - best) * scale.scale == pytest.approx(1)
 
 
-@pytest.mark.parametrize(("values", "is_higher_better", "goal"), [(0.9 + NORMAL**2, None, 0.1), (HITS, True, 50)])
-def test_pay_is_almost_linear_without_a_sure_limit(values, is_higher_better, goal):
+@pytest.mark.parametrize(("values", "is_higher_better", "goal"), [(NORMAL**2, False, 0.1), (HITS, True, 0.99)])
+def test_pay_is_almost_linear_without_a_best_value(values, is_higher_better, goal):
     scale, warnings = choose(values, goal=goal, is_higher_better=is_higher_better)
 
     assert (scale.best, scale.scale) == (goal, pytest.approx(1 / (values.mean() - goal)))
-    assert "set `best`" in warnings
+    assert not warnings
 
 
 @pytest.mark.parametrize(
@@ -53,31 +54,44 @@ def test_pay_is_almost_linear_without_a_sure_limit(values, is_higher_better, goa
 )
 def test_unsuitable_goal_is_refused(goal, cause):
     with pytest.raises(Invalid, match=cause):
-        choose(NORMAL**2, goal=goal, stated_best=0)
+        choose(NORMAL**2, goal=goal, best=0)
 
 
-def test_lower_goal_alone_does_not_settle_the_direction():
-    assert "no direction" in choose(100 * HITS, goal=0.99)[1]
-    assert "no direction" in choose(100 * HITS, goal=1, stated_best=1)[1]
-    with pytest.raises(Invalid, match="check its unit"):
-        choose(HITS, "Accuracy", goal=0.01)
+@pytest.mark.parametrize(
+    ("goal", "best", "cause"), [(0.99, 1, "beyond the best"), (0.99, 100, "no better than"), (1, 1, "both sides")]
+)
+def test_percentages_with_a_goal_in_the_wrong_unit_are_refused(goal, best, cause):
+    with pytest.raises(Invalid, match=cause):
+        choose(100 * HITS, goal=goal, best=best)
 
-    assert choose(NORMAL**2, "Brier score", goal=0.1, is_higher_better=False)[0].scale > 0
+
+@pytest.mark.parametrize(
+    ("values", "is_higher_better"), [(NORMAL**2, False), (-(NORMAL**2), False), (HITS, True), (100 * HITS, True)]
+)
+def test_suggested_goal_is_accepted(values, is_higher_better):
+    with pytest.raises(Invalid, match="pass `goal`") as refusal:
+        choose(values, is_higher_better=is_higher_better)
+    goal, best = map(float, re.search(r"goal=(\S+) and best=(\S+)", refusal.value.message).groups())
+
+    scale, warnings = choose(values, goal=goal, best=best, is_higher_better=is_higher_better)
+
+    assert scale.goal == goal
+    assert "errors" not in warnings
 
 
 def test_perfect_goal_becomes_one_that_the_test_can_resolve():
-    assert choose(NORMAL**2, goal=0)[0].goal == pytest.approx(0.001, rel=0.05)
-    assert choose(HITS, goal=1, is_higher_better=True)[0].goal == 0.9916
+    assert choose(NORMAL**2, goal=0, best=0)[0].goal == pytest.approx(0.001, rel=0.05)
+    assert choose(HITS, goal=1, best=1)[0].goal == 0.9916
 
 
 @pytest.mark.parametrize("values", [HITS, HITS.mean(axis=1, keepdims=True)])
 def test_goal_with_too_few_errors_names_the_samples_needed(values):
-    assert "Use 8,000 samples" in choose(values, goal=0.999, stated_best=1, is_higher_better=True)[1]
+    assert "Use 8,000 samples" in choose(values, goal=0.999, best=1, is_higher_better=True)[1]
 
 
 def test_goal_below_the_noise_of_a_perfect_model_gets_a_warning():
-    assert "operators may disagree" in choose(1 + NORMAL, goal=0.001, stated_best=0)[1]
-    assert not choose(1 + NORMAL, goal=0.1, stated_best=0)[1]
+    assert "operators may disagree" in choose(1 + NORMAL, goal=0.001, best=0)[1]
+    assert not choose(1 + NORMAL, goal=0.1, best=0)[1]
 
 
 @pytest.mark.parametrize("goal", [0.99, 0.9, 0.5, 0.001])

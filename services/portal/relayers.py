@@ -194,7 +194,7 @@ class Relayers:
         """Return whether a relayer takes a competition's entries encrypted, so that entrants need not come back."""
         offers = filter(None, (one.offers.get(project.project_id) for one in self._relayers if one.is_up))
         has_key = project.about is not None and project.about.release_key is not None
-        return has_key and any(offer.lends and offer.encrypted_per_account for offer in offers)
+        return has_key and any(offer.lends for offer in offers)
 
     def takes_uploads(self, project: Project) -> bool:
         """Return whether a visitor without a wallet can enter a file of predictions now."""

@@ -80,7 +80,7 @@ class BoardRows:
         )
         counting = {file for one, file in links.items() if stored.get(one, True) and (chosen is None or one in chosen)}
         can_count = chosen is None or len(chosen) > 0  # without invitations, there is no choice
-        if can_count:  # clients of 0.4.0 never say which entry their predictions belong to
+        if can_count:  # so do predictions that are linked to no entry
             counting |= {row.file_hash for row in uploads} - set(links.values())
         self._show_best(*key, [row for row in uploads if row.file_hash in counting])
         needed = {file for one, file in links.items() if stored.get(one) or one in (chosen or ())}
@@ -96,7 +96,7 @@ class BoardRows:
         best = max((row for row in counting if row.signature), key=lambda row: row.score, default=None)
         if best and best.file_hash != self._tables.leaderboards.find_file_hash(project_id, account):
             self._tables.leaderboards.save_row(project_id, account, best)
-        elif not counting:  # otherwise the row stays, because release 0.5.0 has kept no other file
+        elif not counting:  # otherwise the row stays, because an old database has no other file
             self._tables.leaderboards.delete_row(project_id, account)
 
 

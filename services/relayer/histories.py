@@ -4,8 +4,6 @@ They repeat the rounded scores that uploads were answered with, so they disclose
 """
 
 import asyncio
-from collections.abc import Iterable
-from dataclasses import replace
 from typing import Final
 
 from services.relayer.competitions import Snapshot
@@ -25,7 +23,6 @@ from zarathustra.relaying.history import MAX_ENTRIES
 from zarathustra.relaying.messages import MAX_COMMITMENTS, NoteRequest, require_signer, validate_note
 from zarathustra.relaying.responses import Entered, HistoryRow
 
-PAIRING_SECONDS: Final = 900  # from a registration to its predictions
 MAX_LISTED_BYTES: Final = 6 << 20  # about 10,000 entries; a portal accepts 8 MiB
 
 
@@ -99,7 +96,7 @@ class Histories:
         ]
         loose = [one for one in self._tables.leaderboards.list_uploads(*key) if one.file_hash not in linked.values()]
         rows += [HistoryRow(account, None, one.time, one.score) for one in loose]
-        return tuple(pair_uploads(rows)[-MAX_ENTRIES:])
+        return tuple(sorted(rows, key=lambda row: row.time)[-MAX_ENTRIES:])
 
     async def list_recent_rows(self, project_id: ProjectId) -> tuple[HistoryRow, ...]:
         """Return the entries of all accounts, or of the most recently active ones that fit into a response."""
@@ -111,21 +108,3 @@ class Histories:
             rows += own
             await asyncio.sleep(0)
         return tuple(rows)
-
-
-def pair_uploads(rows: Iterable[HistoryRow]) -> list[HistoryRow]:
-    """Sort rows by time, and give each upload without a note to the one registration that was waiting for it.
-
-    Clients of 0.4.0 send no notes, but upload right after registering. If several could be meant, nothing is guessed.
-    """
-    paired, waiting = list[HistoryRow](), list[int]()
-    for row in sorted(rows, key=lambda one: one.time):
-        waiting = [index for index in waiting if row.time - paired[index].time <= PAIRING_SECONDS]
-        if row.commitment is None and len(waiting) == 1:
-            index = waiting.pop()
-            paired[index] = replace(paired[index], public_score=row.public_score)
-            continue
-        if row.commitment is not None and row.note is None and row.public_score is None:
-            waiting.append(len(paired))
-        paired.append(row)
-    return paired

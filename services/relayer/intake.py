@@ -18,7 +18,7 @@ from services.relayer.policy import decline
 from services.relayer.registrations import Registrations
 from services.relayer.reservations import Reservation
 from services.relayer.revocations import require_not_revoked
-from services.relayer.signatures import require_not_upgraded, verify_encrypted, verify_plain
+from services.relayer.signatures import verify_encrypted, verify_plain
 from services.relayer.tables.models import Models
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
@@ -99,7 +99,7 @@ class Intake:
             raise Invalid(Reason.OUT_OF_RANGE, "work must be the entry's work per sample, or 0")
         model = replace(self._build(snapshot, request, commitment, request.claim_signature, client), work=request.work)
         model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
-        model = replace(model, public_score=request.public_score if request.sequence else None)
+        model = replace(model, public_score=request.public_score)
         await self._apply_class_rule(snapshot, model)
         if self._update_known(model):
             return self._describe(snapshot, model)
@@ -153,8 +153,6 @@ class Intake:
 
     def _update_known(self, model: Model) -> bool:
         """Apply a repeated upload's terms, and return True, if the relayer does not need the file again."""
-        if not model.sequence:  # the account may have upgraded during this upload
-            require_not_upgraded(self._context, model.account)
         if (known := self._models.find(*model.key)) is None:
             return False
         if _is_replay(model, known):
@@ -172,19 +170,14 @@ class Intake:
         """Give a stored model a repeated upload's lower minimum gain, and its newer wish for privacy."""
         if model.min_gain < known.min_gain:
             self._models.update(known, min_gain=model.min_gain, signature=model.signature)
-        is_newer = not model.sequence or model.sequence > known.sequence  # clients of 0.5.0 sign no sequence
-        if is_newer and model.is_private is not None:
-            self._models.update(known, is_private=model.is_private, sequence=max(model.sequence, known.sequence))
-        self._mark_upgraded(model)
+        if model.sequence > known.sequence:
+            self._models.update(known, is_private=model.is_private, sequence=model.sequence)
 
     async def _renew(self, snapshot: Snapshot, model: Model) -> bool:
         """Apply an upload's terms if its very file is already stored, and return whether it is."""
         known = self._models.find(*model.key)
         if known is None or known.problem or known.file != model.file:
             return False
-        if not model.sequence:  # `work` is unsigned, and too little of it would void the entry
-            is_undeclared = 0 in (model.work, known.work)  # that counts as the ceiling, so it is the larger one
-            model = replace(model, work=0 if is_undeclared else max(model.work, known.work))
         model = replace(model, seconds=known.seconds)
         if model.work != known.work:
             content = self._database.read_file(known.project, known.file)
@@ -192,24 +185,15 @@ class Intake:
             self._bookings.validate(snapshot, model, None)
         if not self._update_known(model):
             values = vars(self._complete(model))
-            with self._database.transaction():
-                self._models.update(known, **{name: values[name] for name in TERMS})
-                self._mark_upgraded(model)
+            self._models.update(known, **{name: values[name] for name in TERMS})
         return True
 
     def _complete(self, model: Model) -> Model:
-        """Fill in what a message leaves out. A client of 0.5.0 signs no sequence, so its upload is the latest."""
-        if known := self._models.find(*model.key):
-            score = known.public_score if model.public_score is None else model.public_score
-            model = replace(model, public_score=score, stored_at=known.stored_at)
-        if model.sequence:
+        """Keep an earlier upload's time, and its public score unless this upload states one."""
+        if (known := self._models.find(*model.key)) is None:
             return model
-        earlier = self._models.list_of_account(model.project, model.account)
-        return replace(model, sequence=1 + max((one.sequence for one in earlier), default=0))
-
-    def _mark_upgraded(self, model: Model) -> None:
-        if model.sequence:
-            self._tables.replays.mark_upgraded(model.account)
+        score = known.public_score if model.public_score is None else model.public_score
+        return replace(model, public_score=score, stored_at=known.stored_at)
 
     async def _admit(self, snapshot: Snapshot, model: Model) -> AnyArchitecture:
         """Return the project's architecture. Raises Invalid unless the relayer can see this entry through."""
@@ -293,7 +277,6 @@ class Intake:
         with self._database.transaction():
             self._tables.competitions.track(model.project)
             self._models.add(row, content)
-            self._mark_upgraded(model)
             for one in dropped:
                 self._database.delete_file(one.project, one.file)
                 self._models.update(one, file="", problem=Problem.REPLACED)
@@ -313,7 +296,7 @@ class Intake:
 
 def _is_replay(model: Model, known: Model) -> bool:
     """Return whether an encrypted upload was signed before the stored one, so that it must change nothing."""
-    if not (model.is_encrypted and model.sequence):
+    if not model.is_encrypted:
         return False
     # Only a newer message brings a replaced entry back, because that can replace another entry in turn.
     min_sequence = known.sequence + 1 if known.is_replaced else known.sequence

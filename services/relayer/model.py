@@ -31,7 +31,7 @@ class Model:
     Attributes:
         commitment: Unique only for one account, because that of an encrypted model cannot be checked at first.
         is_early: Whether it arrived before the release, so that `min_gain` says nothing about its quality.
-        is_private: Whether its score is hidden. `Models` works that out if a client has not said.
+        is_private: Whether its score is hidden. `Models` works that out for old rows.
         sender: A hash of the IP address that uploaded it.
         file: The name of its file; empty once that is deleted.
         cid: Empty, like `salt`, until an encrypted model is decrypted.
@@ -50,7 +50,7 @@ class Model:
     min_gain: Micro
     signature: EcdsaSignature
     is_early: bool
-    is_private: bool | None
+    is_private: bool
     sender: bytes
     file: str
     is_encrypted: bool = False

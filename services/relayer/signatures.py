@@ -1,8 +1,4 @@
-"""Verifies the messages that have an older form, and stops a downgrade to it.
-
-The messages of 0.5.0 leave some fields unsigned, and can be replayed. They are therefore refused for an account that
-has stored an entry with signed terms.
-"""
+"""Verifies the signatures that tie an upload's terms, or a choice, to this relayer."""
 
 from typing import Final
 
@@ -20,40 +16,28 @@ from zarathustra.relaying.messages import (
     require_signer,
 )
 
-OUTDATED: Final = "this account has entered with release 0.6.0 or later: upgrade zarathustra, or reload the page"
+OUTDATED: Final = "your client is too old for this relayer: upgrade zarathustra, or reload the page, and try again"
 
 
 def verify_encrypted(context: Context, project_id: ProjectId, request: EncryptedRequest) -> None:
-    if request.sequence:
-        _verify_terms(context, project_id, request.account, request.terms, request.signature)
-        return
-    digest = context.digests.encrypted(project_id, request.commitment, request.file_hash, is_private=request.is_private)
-    require_signer(request.account, digest, request.signature)
-    require_not_upgraded(context, request.account)
+    if not request.sequence:
+        raise decline(OUTDATED)
+    _verify_terms(context, project_id, request.account, request.terms, request.signature)
 
 
 def verify_plain(context: Context, project_id: ProjectId, request: ClaimRequest, commitment: bytes) -> None:
-    if not request.sequence:
-        require_not_upgraded(context, request.account)
-        return
-    if request.terms_signature is None or request.is_private is None:
-        raise Invalid(Reason.BAD_JSON, "a message with a sequence needs is_private and terms_signature")
+    if request.terms_signature is None:
+        raise decline(OUTDATED)
     terms = EntryTerms(commitment, ZERO32, request.is_private, request.min_gain, request.sequence)
     _verify_terms(context, project_id, request.account, terms, request.terms_signature)
 
 
 def verify_choice(context: Context, project_id: ProjectId, request: ChoiceRequest) -> None:
-    """Raise Invalid unless a choice is meant for this relayer. An outdated client could not upload what it chose."""
+    """Raise Invalid unless a choice is meant for this relayer."""
     if request.relayer_signature is None:
-        require_not_upgraded(context, request.account)
-        return
+        raise decline(OUTDATED)
     digest = context.digests.relayed_choice(project_id, request.choice, request.code)
     require_signer(request.account, digest, request.relayer_signature)
-
-
-def require_not_upgraded(context: Context, account: Address) -> None:
-    if context.tables.replays.is_upgraded(account):
-        raise decline(OUTDATED)
 
 
 def validate_sequence(sequence: int) -> None:

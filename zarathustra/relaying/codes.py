@@ -30,23 +30,14 @@ class Refusal(StrEnum):
         return error.details.get("code") == self
 
 
-# Releases up to 0.6.0 send and search for the first three sentences, so those must not be reworded.
 _TEXTS: Final = {
     Refusal.LATER_CHOICE: "the account has signed a later choice",
     Refusal.LATER_MESSAGE: "the account has signed a later message",
     Refusal.REVOKED: "the host has replaced this join link: ask for your new one",
     Refusal.PRIVATE_ENTRY: (
-        "this class has no private entries, because its host grades them: "
-        "submit without --hide-scores (--private in earlier releases)"
+        "this class has no private entries, because its host grades them: submit without --hide-scores"
     ),
 }
-
-
-def find_refusal(code: str, message: str) -> Refusal | None:
-    """Return the refusal in an error response, if any. Relayers up to 0.6.0 send only its sentence."""
-    if code:
-        return next((one for one in Refusal if one == code), None)
-    return next((one for one in Refusal if one.text in message), None)
 
 
 class Problem(StrEnum):

@@ -7,10 +7,10 @@ from typing import Final
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.formats.opt_in import find_unsupported_format
+from zarathustra.formats.versions import EVALUATOR_11
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, PicksRequest, Revocation, TeamRequest
-from zarathustra.relaying.relayer_releases import NEWEST
 
-PROTOCOL: Final = NEWEST.protocol
+PROTOCOL: Final = 4
 MAX_DEADLINE_MARGIN_SECONDS: Final = 3_600
 
 
@@ -22,11 +22,16 @@ class RelayerInfo:
     chain_id: int
     has_email: bool
     projects: tuple[ProjectId, ...]
-    protocol: int = 1
+    protocol: int = PROTOCOL  # clients of 0.11.0 choose their messages by it
     is_ready: bool = True  # False while its RPC node or evaluator fails, so that it could not claim a prize
-    deadline_margin_seconds: int = 60  # it takes no entries this close to a deadline; 0.6.0 does not report it
-    noted_projects: tuple[ProjectId, ...] = ()  # continuous projects that it has notes for; 0.8.0 keeps none
-    formats: tuple[str, ...] = ()  # the file formats that it can read; 0.9.0 lists none
+    deadline_margin_seconds: int = 60  # it takes no entries this close to a deadline
+    noted_projects: tuple[ProjectId, ...] = ()  # continuous projects that it has notes for
+    formats: tuple[str, ...] = ()  # the file formats that it can read
+
+    @property
+    def is_supported(self) -> bool:
+        """Whether the relayer runs release 0.11.0 or later. That was the first to list `evaluator/11`."""
+        return EVALUATOR_11 in self.formats
 
     def find_format_objection(self, needed: Iterable[str]) -> str:
         """Return why the relayer would decline every entry of a project with these formats, or else ""."""
@@ -44,8 +49,7 @@ class Quote:
     """The price, in ETH, for which the relayer at `address` serves a competition to its end.
 
     It reserves a bond and `stored_bytes`, and prepays `registrations` at `gas_price`, or fewer if gas gets more
-    expensive. `entrants` is below the requested number if the evaluator has no time for that workload. Relayers up to
-    0.8.0 omit it.
+    expensive. `entrants` is below the requested number if the evaluator has no time for that workload.
     """
 
     address: Address
@@ -53,7 +57,7 @@ class Quote:
     gas_price: Wei
     registrations: int
     stored_bytes: int
-    entrants: int | None = None
+    entrants: int
 
 
 @dataclass(frozen=True)
@@ -61,7 +65,7 @@ class Offer:
     """A relayer's services in one competition. If it no longer `registers` or `lends`, `detail` says why.
 
     `lends` means that it takes models, also where there is no prize. By default it keeps an account's latest
-    `encrypted_per_account` encrypted models, which is 0 for a relayer of 0.4.0, and one more if it `counts_best`.
+    `encrypted_per_account` encrypted models, and one more if it `counts_best`.
     `paid` is what it has received for this. If it `has_test_set`, it releases that after the deadline.
     """
 
@@ -96,7 +100,7 @@ class Entry:
     `needs_model` means that the relayer could not decrypt it, so its author must send it again after the release.
     `replaced` is set in the response to an upload: the commitment whose model the relayer deleted to make room.
     That model `is_dropped` from then on. `sequence` and `public_score` decide which ones are kept.
-    `problem` is the code of a `Problem`, or empty. Relayers up to 0.6.0 omit it. `detail` is only for display.
+    `problem` is the code of a `Problem`, or empty. `detail` is only for display.
     """
 
     commitment: bytes

@@ -15,7 +15,7 @@ export function refreshStatuses(relayers, project) {
 }
 
 export function haveAllResponded(relayers) {
-  return relayers.filter(({ isStale }) => !isStale).length === relayers[0].wallet.relayerUrls.length;
+  return !relayers.some(({ isStale, isAnyMissing }) => isStale || isAnyMissing);
 }
 
 // Return the commitments whose files a relayer has, the oldest first.
@@ -26,7 +26,7 @@ export function listHeld({ status }) {
 
 // Return the commitments whose files all of the account's relayers have. One alone could invent an entry with a high score.
 export function listAgreed(relayers) {
-  const [first = [], ...others] = relayers.filter((one) => one.isCurrent).map(listHeld).filter((held) => held.length);
+  const [first = [], ...others] = relayers.map(listHeld).filter((held) => held.length);
   return haveAllResponded(relayers) ? first.filter((one) => others.every((held) => held.includes(one))) : [];
 }
 
@@ -62,6 +62,6 @@ export function changePicks({ commitments, sequence }, commitment, isPicked, slo
 
 // Tell a relayer the picks, unless it has them.
 export async function sendPicks(relayer, { id }, picks) {
-  if (!relayer.isCurrent || picks.sequence <= (relayer.status?.picks?.picks.sequence ?? 0)) return;
+  if (picks.sequence <= (relayer.status?.picks?.picks.sequence ?? 0)) return;
   await relayer.post(`projects/${id}/picks`, { picks, signature: await relayer.sign("Picks", { projectId: id, ...picks }) });
 }

@@ -39,8 +39,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   const board = relayers.find(({ offer }) => offer.has_leaderboard);
   let scoringError;
   const rank = () => postPredictions(board, project, entry, publicPredictions).catch((error) => void (scoringError = error));
-  const isScoredLate = code && board && !board.isCurrent; // a relayer of 0.5.0 scores only accounts that have chosen
-  let placement = isScoredLate ? undefined : await rank();
+  let placement = await rank();
   const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn, picks, score: placement?.score, isInvited: slots > 0 });
   const leave = (...args) =>
     leaver.leave(...args).catch((error) => {
@@ -48,11 +47,11 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
     });
 
   const takeSlot = async () => {
-    await storeBeforeChoice(relayers, leaver, slots, leave);
+    await leave(relayers, false); // an entry that is not stored must never replace one that is
     leaver.picks = await findPicks(relayers, project, leaver.picks);
     if (options.isPicked) {
       leaver.picks = changePicks(leaver.picks, entry.commitment, true, slots); // only now, or a failed upload would undo a pick
-      if (leaver.holders.size) await tellAll([...leaver.holders.keys()], (relayer) => sendPicks(relayer, project, leaver.picks));
+      await tellAll([...leaver.holders.keys()], (relayer) => sendPicks(relayer, project, leaver.picks));
     }
     const scores = placement && { [entry.commitment]: placement.score };
     const [before, after] = await choose(relayers, project, [entry.commitment], { ...options, picks: leaver.picks, scores, code });
@@ -74,7 +73,6 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
       if (relayer === relayers[0] && relayer.status && listHeld(relayer).length < RELAYED_SLOTS) await leaver.supply(relayer).catch(() => {});
     });
   }
-  if (isScoredLate) placement = await rank();
   const isUnscored = scoringError && !placement;
   if (isUnscored) warnOf("This entry is not on the public leaderboard")(scoringError);
   const hasSlot = chosen?.includes(entry.commitment) ?? true;
@@ -92,18 +90,6 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   if (placement) dialog.showPlace({ ...placement, ...(await board.fetchStatus(project).catch(() => ({}))).place });
   const needsScore = isUnscored && !(entry.commitment in listScores(relayers)) && chosen?.some((one) => !leaver.picks.commitments.includes(one));
   return { counts: hasSlot && leaver.isKept, isProvisional, needsScore };
-}
-
-// Relayers of 0.5.0 take only a chosen entry, so they stand in for one that fails only if no entry loses its slot.
-async function storeBeforeChoice(relayers, { project, entry }, slots, leave) {
-  const [{ wallet }, current] = [relayers[0], relayers.filter((one) => one.isCurrent)];
-  try {
-    if (current.length) await leave(current, false);
-    else if (relayers.length < wallet.relayerUrls.length) throw new Error("A relayer did not respond. Your earlier entries still count. Submit this one again later.");
-  } catch (error) {
-    const [chosen] = await project.market.holdout.read("choiceOf", project.id, wallet.account);
-    if (current.length === relayers.length || new Set([...chosen, entry.commitment]).size > slots) throw error;
-  }
 }
 
 // Return whether a relayer could not decrypt one of an account's entries.
@@ -138,7 +124,7 @@ export async function resendEntry(session, key, { model }, options) {
 export async function pickEntry(session, commitment, isPicked, options) {
   const project = await session.wallet.fetchProject(options.project);
   const relayers = await connectRelayers(session, project);
-  const holders = relayers.filter((one) => one.isCurrent && listHeld(one).length);
+  const holders = relayers.filter((one) => listHeld(one).length);
   requirePicks(holders, project);
   const isHeld = holders.some((one) => listHeld(one).includes(commitment));
   if (isPicked && !isHeld) throw new Error("No relayer has this entry now. Submit its file again, and tick “Pick this entry”.");
@@ -152,7 +138,7 @@ export async function pickEntry(session, commitment, isPicked, options) {
 }
 
 function requirePicks(relayers, { market }) {
-  if (!market.hasPayerClaims || !relayers.some((one) => one.isCurrent)) throw new Error("No relayer takes picks in this competition now.");
+  if (!market.hasPayerClaims || !relayers.length) throw new Error("No relayer takes picks in this competition now.");
 }
 
 // Show the entry's score, and return its placement. The account's place is known only once the entry counts.

@@ -12,6 +12,7 @@ export const WANTED_RELAYERS = 2; // an entry is paid if either of them is hones
 export const REPLACES = "This entry replaces an earlier one. Your list of entries shows which ones count.";
 
 // Return the relayers that respond, each with its `offer` and `status`. Its own word can only move one back in the order.
+// With `isAnyMissing`, another relayer may have entries or a wallet of the account.
 export async function connectRelayers(session, { id, owner }) {
   const connect = async (url) => {
     const relayer = await Relayer.connect(session, url);
@@ -20,16 +21,20 @@ export async function connectRelayers(session, { id, owner }) {
   const results = await Promise.allSettled(session.wallet.relayerUrls.map(connect));
   const relayers = results.flatMap(({ value }) => value ?? []);
   if (!relayers.length) throw results[0].reason;
+  const missing = await Promise.all(results.map(({ reason }) => reason && mayKnowAccount(reason, { id })));
+  for (const relayer of relayers) relayer.isAnyMissing = missing.some(Boolean);
   await refreshStatuses(relayers, { id });
-  return relayers.sort((one, other) => takesEncrypted(other) - takesEncrypted(one) || one.isOwner - other.isOwner);
+  return relayers.sort((one, other) => other.offer.lends - one.offer.lends || one.isOwner - other.isOwner);
 }
 
-function takesEncrypted({ offer }) {
-  return Boolean(offer.lends && offer.encrypted_per_account);
+// A relayer that is only outdated can still report that it has nothing of the account.
+async function mayKnowAccount({ outdated }, project) {
+  const status = await outdated?.fetchStatus(project).catch(() => undefined);
+  return !status || Boolean(status.entries?.length || status.payee);
 }
 
-export function requireOffer(relayer) {
-  if (!takesEncrypted(relayer)) throw new Error(`A relayer declined: ${relayer.offer.detail || "it takes no encrypted entries"}.`);
+export function requireOffer({ offer }) {
+  if (!offer.lends) throw new Error(`A relayer declined: ${offer.detail || "it takes no entries"}.`);
 }
 
 // Uploads one entry and its payee, if there is a prize. `holders` maps each relayer that has both to its commitment.
@@ -42,7 +47,7 @@ export class Leaver {
     Object.assign(this, { project, entry, model, releaseKey, payee, warn, picks, score, isInvited });
   }
 
-  // Supply relayers in turn until two have the entry. Throw if none has it. With `isFinal`, no other relayer follows.
+  // Supply relayers in turn until two have the entry. Throw if none has it. Only an `isFinal` call warns.
   async leave(relayers, isFinal = true) {
     this.picks ??= await findPicks(relayers, this.project);
     const errors = [];
@@ -51,7 +56,7 @@ export class Leaver {
     }
     if (!this.holders.size) throw errors[0];
     if (isFinal && this.holders.size < Math.min(WANTED_RELAYERS, relayers[0].wallet.relayerUrls.length)) {
-      this.warn(`Only one relayer has your entry. ${errors.length ? explain(errors[0]) : "The others did not respond."}`);
+      this.warn(`Only one relayer has your entry. ${errors.length ? explain(errors[0]) : "The others are down or too old."}`);
     }
   }
 
@@ -68,9 +73,7 @@ export class Leaver {
     if (payee) await this.#sendPayee(relayer);
     this.holders.set(relayer, entry.commitment);
     this.isKept ||= !isDropped;
-    if (replaced && !isDropped && !this.isInvited) {
-      warn(relayer.isCurrent ? REPLACES : `The relayer ${relayer.url} keeps only your latest three entries. To win with an older one, submit it again.`);
-    }
+    if (replaced && !isDropped && !this.isInvited) warn(REPLACES);
     if (relayer.isOwner) warn(`The competition's host runs the relayer ${relayer.url}, so it can read your entry, and could register a copy.`);
   }
 
@@ -79,12 +82,10 @@ export class Leaver {
     const ciphertext = encryptEntry(this.releaseKey, this.model, ticket.salt);
     const fileHash = sha256(ciphertext);
     const [sequence, { score }] = [chooseSequence(findLatestSequence(relayer.status.entries.map((one) => one.sequence))), this];
-    const signature = await (relayer.isCurrent
-      ? relayer.signTerms(this.project, { commitment, fileHash, sequence, score })
-      : relayer.sign("EncryptedEntry", { projectId: id, commitment, fileHash, isPrivate: 0 }));
+    const signature = await relayer.signTerms(this.project, { commitment, fileHash, sequence, score });
     const consent = await relayer.sign("Claim", { commitment, minGain, payer: relayer.address }, market.holdout.address);
     const fields = { commitment, file_hash: fileHash, is_private: false, signature, min_gain: Number(minGain), claim_signature: consent };
-    return relayer.post(`projects/${id}/encrypted`, { ...fields, ...(relayer.isCurrent && { sequence, public_score: score }) }, ciphertext);
+    return relayer.post(`projects/${id}/encrypted`, { ...fields, sequence, public_score: score }, ciphertext);
   }
 
   // Markets of 0.4.0 accept one claim per commitment, so a relayer's false claim would void a shared one.

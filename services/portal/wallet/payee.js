@@ -49,8 +49,8 @@ export async function preparePayee(wallet, relayers, project, payee, added) {
     if (wallets.length === 1) return;
     const results = await Promise.allSettled(relayers.map((relayer) => replacePayee(relayer, project, payee)));
     const error = results.find(({ reason }) => reason)?.reason;
-    if (error || relayers.length < wallet.relayerUrls.length) {
-      const why = error ? explain(error) : "A relayer does not respond.";
+    if (error || relayers[0].isAnyMissing) {
+      const why = error ? explain(error) : "A relayer is down or too old.";
       throw new Error(`Your entry is stored, but its prize may still go to your earlier address. ${why} Submit it again later.`);
     }
     storage.setItem(key, payee);
@@ -66,6 +66,6 @@ function fetchCommitments(wallet, project) {
 }
 
 async function replacePayee(relayer, project, payee) {
-  const { payee: known, withdrawal } = await relayer.fetchStatus(project);
-  if (known ? !isSame(known, payee) : withdrawal !== "none") await relayer.sendPrizeTo(project, payee);
+  const { payee: known } = await relayer.fetchStatus(project);
+  if (known && !isSame(known, payee)) await relayer.sendPrizeTo(project, payee);
 }

@@ -29,8 +29,8 @@ export async function join(relayers, project, joinCode) {
     return null;
   }
   const code = await signAdmission(wallet, project, joinCode);
-  const results = await Promise.allSettled(relayers.filter((one) => one.isCurrent).map((one) => one.post(`projects/${id}/joins`, { code })));
-  if (results.length && results.every(({ reason }) => reason)) throw results[0].reason;
+  const results = await Promise.allSettled(relayers.map((one) => one.post(`projects/${id}/joins`, { code })));
+  if (results.every(({ reason }) => reason)) throw results[0].reason;
   return code;
 }
 

@@ -10,7 +10,6 @@ import { fetchJson, uploadFile } from "./requests.js";
 const TYPES = {
   Registration: "uint256 projectId,bytes32 commitment",
   Predictions: "uint256 projectId,bytes32 fileHash",
-  EncryptedEntry: "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate",
   EntryTerms:
     "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate,uint32 minGain,uint64 work,uint8 hasScore,int64 publicScore,uint64 sequence",
   EntryPredictions: "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isLeft",
@@ -25,7 +24,7 @@ const TYPES = {
   Withdrawal: "address account,address token,address to,uint256 nonce,uint40 expiry",
 };
 const WITHDRAWAL_SECONDS = 365 * 86_400; // a withdrawal can be signed long before the prize is paid
-const DEADLINE_MARGIN_SECONDS = 60; // relayers up to 0.6.0 do not report theirs
+const REQUIRED_FORMAT = "evaluator/11"; // release 0.11.0 was the first to list it
 const POLL_MS = 2_000;
 const MAX_POLLS = 90;
 const TIMEOUT_MS = 30_000;
@@ -34,8 +33,12 @@ export class Relayer {
   static async connect(session, url) {
     session.dialog.say("Asking the relayer…");
     const relayer = Object.assign(new Relayer(), session, { listedUrl: url, url: url.replace(/\/+$/, "") });
-    const { address, protocol, deadline_margin_seconds: deadlineMargin = DEADLINE_MARGIN_SECONDS } = await relayer.request("relayer");
-    return Object.assign(relayer, { address: getAddress(address), deadlineMargin, takesPayees: protocol >= 2, isCurrent: protocol >= 3 });
+    const { address, formats, deadline_margin_seconds: deadlineMargin } = await relayer.request("relayer");
+    if (!formats?.includes(REQUIRED_FORMAT)) {
+      const error = new Error(`The relayer ${relayer.url} is older than release 0.11.0, so its operator must upgrade it.`);
+      throw Object.assign(error, { outdated: relayer });
+    }
+    return Object.assign(relayer, { address: getAddress(address), deadlineMargin });
   }
 
   request(path, options = {}) {
@@ -77,11 +80,9 @@ export class Relayer {
     const claim = { commitment, minGain: project.minGain, payer: this.address };
     const signature = await this.sign("Claim", claim, project.market.holdout.address);
     const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
-    if (this.isCurrent) {
-      const terms = { commitment, fileHash: zeroHash, sequence: chooseSequence(0) };
-      Object.assign(fields, { is_private: false, sequence: terms.sequence, terms_signature: await this.signTerms(project, terms) });
-    }
-    return this.post(`projects/${project.id}/claims`, fields, content);
+    const sequence = chooseSequence(0);
+    const termsSignature = await this.signTerms(project, { commitment, fileHash: zeroHash, sequence });
+    return this.post(`projects/${project.id}/claims`, { ...fields, is_private: false, sequence, terms_signature: termsSignature }, content);
   }
 
   async setName(name) {
@@ -102,7 +103,7 @@ export class Relayer {
   }
 
   sendPrizeTo(project, to) {
-    return project.market.hasPayerClaims && this.takesPayees ? this.#namePayee(project, to) : this.authorizeWithdrawal(project, to);
+    return project.market.hasPayerClaims ? this.#namePayee(project, to) : this.authorizeWithdrawal(project, to);
   }
 
   // Have a competition's prize paid to `payee`. Unlike a withdrawal, this signature shares no nonce with another.
@@ -143,7 +144,7 @@ export async function registerForFree(session, url, project, entry) {
   await relayer.waitFor(() => isRegistered(project, entry));
 }
 
-// Give the relayer a model as it is, where the competition or the relayer is too old for encrypted entries.
+// Give the relayer a model as it is, where the competition has no release key.
 export async function leaveUnencrypted(session, url, project, entry, content) {
   const relayer = await Relayer.connect(session, url);
   await relayer.putUnencrypted(project, entry, content);

@@ -187,7 +187,7 @@ class Models(Queries):
     def _parse(self, row: Row) -> Model:
         values = dict(row)
         values["problem"] = Problem(row["problem"])
-        # A client of 0.4.0 does not say that it is private, but then it sends neither predictions nor scores.
+        # Rows from clients of 0.4.0 lack this flag. A private entrant sent neither predictions nor scores.
         if row["is_private"] is None:
             key = row["project"], row["account"]
             is_on_board = LeaderboardTables(self._database).find_best_score(*key) is not None

@@ -165,7 +165,7 @@ async def test_relayer_keeps_nothing_for_those_who_do_not_win(world, running, ma
     assert running.relayer.context.database.read("SELECT * FROM win_notes") == []
 
 
-async def test_note_that_cannot_be_stored_only_warns_and_is_sent_again(world, running, monkeypatch):
+async def test_note_that_cannot_be_stored_only_warns_and_is_sent_again(world, running):
     world.use_relayers()
     assert "control character" in await world.run(f"{SUBMIT} --note '\x1b[2J'")
     assert "lists no relayer" in await world.run(f"{SUBMIT} --note Adam")
@@ -173,11 +173,7 @@ async def test_note_that_cannot_be_stored_only_warns_and_is_sent_again(world, ru
         broken.is_down = True
         world.use_relayers(broken.url)
         assert "Your note is not stored" in await world.run("submission resume")
-    with monkeypatch.context() as patch:
-        patch.setattr("zarathustra.relaying.win_notes.WIN_NOTES_PATH", "projects/{}/unknown")  # as it is to 0.8.0
-        world.use_relayers(running.url)
-        with pytest.raises(Invalid, match="must be upgraded"):
-            await asyncio.to_thread(open_api(world.folder, "ada").project(2).attach_write_up, "Muon")
+    world.use_relayers(running.url)
     await world.win()
     await world.run("submission resume --wait")
     assert (await world.ask("submission show 2 1"))["note"]["text"] == "Adam"

@@ -1,4 +1,4 @@
-"""Runs the client, gateway and relayer of earlier releases, from git, against those of this release."""
+"""Runs the client, gateway and relayer of the previous release, from git, against those of this release."""
 
 import asyncio
 import os
@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-import aiohttp
 import pytest
 
 from devnet.parts.anvil import Anvil
@@ -20,15 +19,12 @@ from tests.kit.chain.competition import ENTRANTS, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, TestMarket, Verdict
 from tests.kit.paths import ROOT
 from tests.kit.relayer import BOARD_ARTEFACTS, FUNDS, LABELS, RELAYER, RELAYER_KEY, add_release_key
-from tests.kit.released_code import extract_release
-from tests.kit.runbooks import create_denylist, take_down
+from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
 from tests.kit.scoring.artefacts import square_parameters
 from tests.kit.scoring.evaluator_service import wait_until_ready
 from tests.kit.store.stores import serve_store
 from tests.kit.uploads import build_large_model, prepare_for
 from tests.kit.waiting import until, within
-from zarathustra.chain.block_time import EthereumBlocks
-from zarathustra.chain.contract_releases import FIFTH, FOURTH
 from zarathustra.chain.deployments.deploy import add_gateways
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.gateways import GatewaysContract
@@ -44,15 +40,14 @@ from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
-from zarathustra.store.pulls import PULLS_PATH
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-RELEASE, PASSWORD, WALLET = "72f7918d", "correct horse", "0x" + "77" * 20
+PASSWORD, WALLET = "correct horse", "0x" + "77" * 20
 MODEL, BASELINE = build_large_model(3 * CHUNK_BYTES), build_large_model(2 * CHUNK_BYTES, seed=1, bias=3)
 CID = compute_cid(MODEL)
-CLIENT_SECONDS = 600  # the old code has no compiled kernels, so it scores slowly
+CLIENT_SECONDS = 300
 
 # This release is installed, so a process would silently fall back to it.
 CHECK_IMPORTS = """
@@ -61,11 +56,11 @@ for package in (services, zarathustra):
     assert list(package.__path__) == [os.path.join(os.environ["PYTHONPATH"], package.__name__)], package
 """
 RUN_MODULE = "runpy.run_module({!r}, run_name='__main__')"
-# Release 0.4.0 runs this too, so it imports the paths of that release.
+# Both releases run this, so it imports only paths that both have.
 USE_SDK = """
 import asyncio, pathlib, pickle
 from zarathustra.gateways.project_uploads import ProjectUploads
-from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import load_network
 from zarathustra.sdk.publishing.owner import publish_project
@@ -110,10 +105,7 @@ class Programs:
 
     async def use_sdk(self, statement: str, **variables: object) -> None:
         variables.setdefault("key", int.from_bytes(ACCOUNTS[OWNER].reveal()))
-        with (self.contest.folder / "variables").open("wb") as file:
-            pickler = pickle.Pickler(file)
-            pickler.dispatch_table = {EthereumBlocks: lambda blocks: (int, (int(blocks),))}  # 0.4.0 lacks this class
-            pickler.dump(variables)
+        (self.contest.folder / "variables").write_bytes(pickle.dumps(variables))
         async with self.start(USE_SDK.format(statement)) as process:
             assert await asyncio.wait_for(process.wait(), CLIENT_SECONDS) == 0
 
@@ -162,14 +154,13 @@ class Programs:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("market", [FOURTH], ids=["0.4.0"], indirect=True)
 @pytest.mark.parametrize("is_client_old", [False, True], ids=["old_services", "old_client"])
 async def test_client_and_peer_work_with_services_of_the_other_release(
     market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
 ) -> None:
     market = replace(market, record=await add_gateways(market.owner, market.rpc, market.record))
     contest = prepare_for(Contest(market, "", tmp_path, project_id=1), MODEL, BASELINE)
-    old, new = (Programs(code, contest, anvil.url) for code in (extract_release(RELEASE, tmp_path / "old"), ROOT))
+    old, new = prepare_releases(contest, anvil)
     client, server = (old, new) if is_client_old else (new, old)
     last, *others = (keys.operator_id for keys in OPERATOR_KEYS)
     relayer = f"127.0.0.1:{find_free_port()}"
@@ -184,36 +175,13 @@ async def test_client_and_peer_work_with_services_of_the_other_release(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("market", [FOURTH], ids=["0.4.0"], indirect=True)
-async def test_old_peer_does_not_take_a_takedown_for_absence(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
-    async def pull(cid: str) -> str:
-        async with aiohttp.request("POST", f"http://{private}{PULLS_PATH}/{cid}?max_bytes=1") as response:
-            state = (await response.json())["state"]
-        return await pull(cid) if state == "pending" else state
-
-    async def is_unlisted_file_absent() -> bool:
-        return await pull(compute_cid(BASELINE)) == "absent"
-
-    contest = Contest(replace(market, record=await add_gateways(market.owner, market.rpc, market.record)), "", tmp_path)
-    old, new = (Programs(code, contest, anvil.url) for code in (extract_release(RELEASE, tmp_path / "old"), ROOT))
-    last, *others = (keys.operator_id for keys in OPERATOR_KEYS)
-    denylist, private = create_denylist(tmp_path), f"127.0.0.1:{find_free_port()}"
-    (tmp_path / "deployment.json").write_text(dump_record(contest.market.record))
-    take_down(tmp_path, CID=CID)
-    async with new.serve_gateway(others, DENYLIST_FILE=str(denylist)), old.serve_gateway([last], address=private):
-        await until(is_unlisted_file_absent)
-        assert await pull(CID) == "unavailable"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("market", [FIFTH], ids=["0.5.0"], indirect=True)
 @pytest.mark.parametrize("is_client_old", [False, True], ids=["old_relayer", "old_client"])
-async def test_best_entry_is_kept_between_this_release_and_0_5_0(
+async def test_best_entry_is_kept_by_a_relayer_of_the_other_release(
     market: TestMarket, anvil: Anvil, tmp_path: Path, is_client_old: bool
 ) -> None:
     market = replace(market, record=await add_gateways(market.owner, market.rpc, market.record))
     contest = add_release_key(Contest(market, "", tmp_path, BOARD_ARTEFACTS))
-    old, new = (Programs(code, contest, anvil.url) for code in (extract_release("d67618dc", tmp_path / "old"), ROOT))
+    old, new = prepare_releases(contest, anvil)
     client, server = (old, new) if is_client_old else (new, old)
     address, account = f"127.0.0.1:{find_free_port()}", contest.entrant(0).address
     relayer = RelayerClient(f"http://{address}", market.deployment, may_be_local=True)
@@ -234,13 +202,18 @@ async def test_best_entry_is_kept_between_this_release_and_0_5_0(
             [invitation] = await invite(replace(contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 2, 1)
             models, key = [square_parameters(noise=one / 5) for one in range(4)], int.from_bytes(ENTRANTS[0].reveal())
             await client.use_sdk(ENTER_ALL, key=key, models=models, codes={1: None, 2: invitation.code})
-        async with new.serve("relayer", address, **settings):  # this upgrades an old relayer's database
+        async with new.serve("relayer", address, **settings):  # it also opens the old relayer's database
             entered, invited = [(await relayer.fetch_history(one, account)).rows for one in (1, 2)]
             [shown] = (await relayer.fetch_board(2)).rows
     assert [row.is_stored for row in entered] == [True, False, True, True]
-    counting = invited[-1 if is_client_old else 0]  # an old client always chooses its latest entry
+    counting = invited[0]
     assert (await contest.reader.holdout.fetch_choice(2, account)).commitments == (counting.commitment,)
     assert (counting.is_stored, counting.public_score) == (True, shown.score)
+
+
+def prepare_releases(contest: Contest, anvil: Anvil) -> tuple[Programs, Programs]:
+    old = extract_runnable_release(LAST_RELEASE, contest.folder / "old")
+    return Programs(old, contest, anvil.url), Programs(ROOT, contest, anvil.url)
 
 
 def write_files(contest: Contest, rpc_url: str, relayer_url: str) -> None:

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from services.relayer.histories import pair_uploads
 from tests.kit.portal.relayer import DIGESTS, build_noted_row
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.measures import format_number
@@ -37,13 +36,10 @@ def test_relayer_cannot_move_or_edit_a_note_or_break_the_list():
         assert merge_entries([clean_row(DIGESTS, 1, row)], ChainEntries({}, {}))[0].note == ""
 
 
-@pytest.mark.parametrize(
-    ("times", "scores"),
-    [((0, 20, 10, 30), [1, 2]), ((0, 5, 10, 30), [None, None, 1, 2]), ((0, 2_000, 1_000, 2_000), [None, 1, 2])],
-)
-def test_upload_without_a_note_joins_a_registration_only_if_no_other_could_be_meant(times, scores):
-    fields = zip((FIRST, SECOND, None, None), times, (None, None, 1, 2), strict=True)
-    assert [row.public_score for row in pair_uploads(HistoryRow(ROW.account, *one) for one in fields)] == scores
+def test_predictions_without_an_entry_are_listed_with_their_score():
+    rows = [HistoryRow(ROW.account, FIRST, 1), HistoryRow(ROW.account, None, 2, -7)]
+    entries = merge_entries(rows, ChainEntries({FIRST: 1}, {}))
+    assert [(one.status, one.public_score) for one in entries] == [("registered", None), ("score only", -7)]
 
 
 @pytest.mark.parametrize(("score", "place"), [(81, 1), (80, 3), (70, 3), (69, 4)])

@@ -68,6 +68,6 @@ def is_worth_claiming(better_claims: int, *, prize: Wei, bond: Wei, are_false_cl
 def is_relayer_late(now: int, *, until: int, period: int) -> bool:
     """Return whether an entrant should stop counting on a relayer's claim or reveal, which is due by `until`.
 
-    A relayer of 0.4.0 that has bonded another model waits for half of the claim period before it bonds a better one.
+    The relayer gets a little over half of the `period`, and the entrant keeps the rest to act on its own.
     """
     return 16 * (until - now) < 7 * period

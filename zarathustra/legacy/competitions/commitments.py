@@ -39,8 +39,7 @@ class RelayerCopies(Commitments):
 
     async def register_copies(self, ticket: Ticket, register: Register, notify: Notify) -> None:
         views, _errors = await fetch_views(self._reader, ticket.project_id, ticket.contributor)
-        # A relayer of 0.4.0 registers only 20 commitments per account, and copies would use them up.
-        relayers = [view.client for view in views if view.release.takes_encrypted_entries]
+        relayers = [view.client for view in views]
         for view in views[:WANTED_RELAYERS]:
             own_first = sorted(relayers, key=lambda one: one.url != view.url)
             with suppress(ZarathustraError):

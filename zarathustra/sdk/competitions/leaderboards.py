@@ -22,11 +22,10 @@ from zarathustra.relaying.ranking import Result, rank_board, rank_results
 from zarathustra.relaying.responses import Baseline, Board, BoardRow, Evidence, Placement, Ranking, RankingRow
 from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_split, score_baseline
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers, require_capable_relayer
 from zarathustra.sdk.competitions.revocations import fetch_revoked_accounts
 from zarathustra.sdk.competitions.score_values import FinalRow, PublicRow, to_value
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.relayers import find_leaderboard_host, try_relayers
+from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
 from zarathustra.sdk.projects.download import fetch_spec
 
 SHOWN_ROWS: Final = 20
@@ -186,10 +185,9 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         board = await relayer.fetch_board(project_id) if has_board else None
         return board, await relayer.fetch_ranking(project_id) if competition.is_released else None
 
-    relayers = await rank_relayers(reader, project_id)
+    relayers = await list_relayers_of(reader.network, project_id)
     board, ranking = await try_relayers(relayers, fetch_both)
     if board is None and ranking is None and await fetch_split(reader, project_id):
-        await require_capable_relayer(reader, project_id)
         await find_leaderboard_host(reader.network, project_id)  # raises why the leaderboard is missing
     terms = await fetch_prize_terms(reader, project_id)
     convert = partial(to_value, terms.measure)
@@ -264,5 +262,5 @@ async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board
     if board.baseline is None:
         return
     expected = await score_baseline(reader, project_id, split, labels)
-    if board.baseline not in (expected, replace(expected, threshold=None)):  # release 0.5.0 had no threshold
+    if board.baseline not in (expected, replace(expected, threshold=None)):  # older competitions have no threshold
         raise Invalid(Reason.BAD_SCORE, "the baseline's public score is not the one that the leaderboard shows")

@@ -82,6 +82,7 @@ async def find_leaderboard_host(network: Network, project_id: ProjectId) -> Rela
     """
 
     async def require_labels(relayer: RelayerClient) -> RelayerClient:
+        await relayer.fetch_info()  # an outdated relayer must not hide another one's leaderboard
         if not (await relayer.fetch_offer(project_id)).has_leaderboard:
             why = f"the host has not given any relayer the labels of project {project_id}"
             raise Invalid(Reason.NOT_FOUND, why).with_own_remedy()

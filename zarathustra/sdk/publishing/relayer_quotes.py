@@ -7,15 +7,13 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, format_cost, format_ether, split_amount
-from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.spec import ProjectSpec, count_parameters
-from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.client import OutdatedRelayer, RelayerClient
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS, DEFAULT_MODEL_BYTES, QuoteRequest
-from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.relaying.workload import Workload
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import list_relayers
@@ -176,21 +174,16 @@ async def _fetch_quote(
         info = await relayer.fetch_info()
         if objection := info.find_format_objection(formats):
             return RelayerQuote(relayer.url, problem=objection, is_outdated=True)
-        if not get_relayer_release(info.protocol).gives_quotes:
-            return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted entry")
         quote = await relayer.fetch_quote(request)
         smallest = await relayer.fetch_quote(replace(request, entrants=1))
         is_paid = project_id is not None and (await relayer.fetch_offer(project_id)).paid > 0
     except ZarathustraError as error:
-        return RelayerQuote(relayer.url, problem=error.message or error.reason.code)
-    has_large_base = request.workload is not None and request.workload.base_bytes > MAX_DATA_BYTES
-    if has_large_base and quote.entrants is None:
-        problem = "it runs release 0.8.0 or earlier, and cannot load a base this large"
-        return RelayerQuote(relayer.url, problem=problem, is_outdated=True)
+        problem = error.message or error.reason.code
+        return RelayerQuote(relayer.url, problem=problem, is_outdated=isinstance(error, OutdatedRelayer))
     asked = RelayerQuote(
         relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid, min_price=smallest.price
     )
-    if quote.entrants is not None and 0 < quote.entrants < request.entrants:
+    if 0 < quote.entrants < request.entrants:
         return replace(asked, entrants=quote.entrants, lacks_time=True)
     return asked
 

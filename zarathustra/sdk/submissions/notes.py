@@ -86,10 +86,7 @@ async def _send(client: Client, project_id: ProjectId, index: SubmissionIndex, t
     urls, errors = await ask_relayers(list_note_relayers(client.reader), put)
     if urls:
         return urls
-    error = choose_error(errors.values())
-    if error.reason is Reason.NOT_FOUND:
-        raise Invalid(Reason.RELAYER_DECLINED, "the relayer must be upgraded to keep notes on wins") from error
-    raise error
+    raise choose_error(errors.values())
 
 
 def _prepare(text: str) -> str:

@@ -39,9 +39,9 @@ from zarathustra.kinds.predictions.description import DATA_FOLDER, describe_fold
 from zarathustra.kinds.registry import find_guide
 from zarathustra.kinds.scripts import build_training_files
 from zarathustra.legacy.competitions.texts import describe_weaker_rules
+from zarathustra.sdk.competitions.entrant.relayer_views import has_capable_relayer
 from zarathustra.sdk.competitions.leaderboard_rows import fetch_leaderboard_files
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.competitions.relayer_formats import fetch_objection_of_all
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import fetch_deadline_margin
 from zarathustra.sdk.projects.champion_records import fetch_champion_record
@@ -258,7 +258,7 @@ async def build_starter_kit(
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
         brief = replace(
             brief,
-            has_relayer=bool(reader.network.relayers) and not await fetch_objection_of_all(reader, project_id),
+            has_relayer=await has_capable_relayer(reader, project_id),
             has_release_key=about.release_key is not None,
             counts_best=about.counts_best,
             released_by=about.released_by,

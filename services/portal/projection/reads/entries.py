@@ -30,7 +30,7 @@ async def list_entries(connection: AsyncConnection, project: Project, account: A
     histories = await read_reports(connection, HISTORY_PATH.format(project.project_id), History)
     rows = [row for history in histories for row in history.rows if row.account == account]
     if all(row.public_score is None for row in rows) and (board := await read_board(connection, project.project_id)):
-        best = (row for row in board.rows if row.account == account)  # a relayer of 0.4.0 tells no more
+        best = (row for row in board.rows if row.account == account)  # a long history omits inactive accounts
         rows += [HistoryRow(account, None, min(row.uploaded_at, MAX_TIME), row.score) for row in best]
     registered = await _read_registered(connection, project.project_id, account)
     return merge_entries(rows, ChainEntries(registered, await _read_won(connection, project, account)))[::-1]

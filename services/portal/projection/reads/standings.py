@@ -54,7 +54,7 @@ async def list_public_standings(connection: AsyncConnection, project: Project) -
     board = await read_board(connection, project.project_id)
     models = await _count_valid_entries(connection, project.project_id)
     rows = board.rows if board else ()
-    if project.competition and project.competition.slots:  # a relayer of 0.4.0 also scores uninvited accounts
+    if project.competition and project.competition.slots:  # a relayer could list uninvited accounts
         rows = rank_board(row for row in rows if format_address(row.account) in models)
     return build_public_standings(rows, models)
 

@@ -22,10 +22,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.relaying.client import RelayedAccount
-from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.sdk.competitions.entrant import public_scores, registrar, registration
 from zarathustra.sdk.competitions.entrant.entry_lists import fetch_entry_list
-from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.signing.ecdsa import sign_digest
 
@@ -104,16 +102,12 @@ async def test_machine_without_the_wallet_leaves_its_entry_or_is_refused(machine
     assert (await machine.resume(0)).is_held
 
 
-async def test_older_relayer_stands_in_only_if_no_entry_loses_its_slot(machine, monkeypatch):
-    async def fetch_views(*arguments):
-        return (await original(*arguments))[0], [OUTAGE]
-
-    original = registrar.fetch_views
-    monkeypatch.setattr(registrar, "fetch_views", fetch_views)
-    monkeypatch.setattr(RelayerView, "release", get_relayer_release(2))
-    assert await gets_slot(machine, GOOD, **PAY_TO)
-    with pytest.raises(Retry, match="bad gateway"):
+async def test_entry_that_no_relayer_stores_takes_no_slot(machine):
+    fetch_choice = partial(machine.contest.reader.holdout.fetch_choice, 1, machine.open(0).address)
+    before = await fetch_choice()
+    with patch.object(RelayedAccount, "put_encrypted", side_effect=OUTAGE), pytest.raises(Retry, match="bad gateway"):
         await machine.enter(0, BEST, **PAY_TO)
+    assert await fetch_choice() == before
 
 
 @pytest.mark.parametrize("machine", [(INVITED, UNENCRYPTED)], indirect=True)

@@ -42,7 +42,7 @@ async def test_models_are_admitted_by_their_declared_work_and_held_to_it(contest
         with pytest.raises(Invalid, match="no time left"):
             await refused.leave_encrypted()
         with pytest.raises(Invalid, match="work must be"):
-            await replace(liar, account=replace(liar.account, protocol=2)).leave_encrypted(work=-1)
+            await liar.leave_encrypted(work=1 << 63)
         await honest.leave_encrypted(work=WORK)
         await liar.leave_encrypted(work=WORK - 1)
         await release_with_real_check(contest)

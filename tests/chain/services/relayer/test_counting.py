@@ -29,6 +29,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.messages import ChoiceRequest
 from zarathustra.relaying.public_split import build_public_split, encode_predictions
 from zarathustra.relaying.responses import Entry
 from zarathustra.signing.join_codes import sign_admission
@@ -37,10 +38,6 @@ from zarathustra.signing.keys import EcdsaSecretKey
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 MODELS = [square_parameters(noise=number / 6) for number in range(5)]  # the best first
-
-
-def use_0_5_0(entrant: FreeEntrant) -> FreeEntrant:
-    return replace(entrant, account=replace(entrant.account, protocol=2))
 
 
 async def list_held(entrants: list[FreeEntrant]) -> list[int]:
@@ -54,17 +51,17 @@ async def record(upload) -> tuple:
     return call.call_args.args[2:]
 
 
-async def test_best_entry_of_an_old_client_stays_until_picks_take_its_slot(prepared):
+async def test_best_entry_that_only_its_note_links_stays_until_picks_take_its_slot(prepared):
     contest = await add_release_key(prepared).publish(PRIZE_TERMS)
     async with run_relayer(contest) as running:
         await running.client.put_labels(1, LABELS)
         own, scores = await register_all(running, contest, MODELS, ENTRANTS[:1] * 5), []
-        for one in map(use_0_5_0, own):
+        for one in own:
             scores.append((await one.predict()).score)
             await one.account.put_note(1, [one.commitment], keccak(encode_predictions(predict(one.model))), "")
             await one.leave_encrypted()
         assert await list_held(own) == [0, 3, 4]
-        assert (await running.client.fetch_offer(1)).encrypted_per_account == 2  # an old client insists on that many
+        assert (await running.client.fetch_offer(1)).encrypted_per_account == 2
 
         await own[0].account.set_picks(1, Choice(tuple(one.commitment for one in own[2:]), 2))
         with pytest.raises(Invalid, match="later picks"):
@@ -112,23 +109,23 @@ async def test_upload_cannot_be_altered_replayed_or_downgraded(prepared):
         async def send(upload, **changes):
             await running.client.call(Entry, "POST", upload[0], replace(upload[1], **changes), upload[2])
 
-        old = await record(use_0_5_0(entrant).leave_encrypted(work=9))
-        for work in (1, 9, 1):
-            await send(old, work=work)
-        assert get_stored() == (9, False)
         encrypted, plain = await record(entrant.leave_encrypted(work=8)), await record(entrant.leave_model())
         await send(encrypted)
         for upload, changes in (
             *((encrypted, {name: 2}) for name in ("work", "sequence", "public_score", "min_gain")),
             *((one, {"is_private": True}) for one in (encrypted, plain)),
-            (encrypted, {"sequence": 0}),
         ):
             with pytest.raises(Invalid, match="did not sign"):
                 await send(upload, **changes)
         await entrant.leave_encrypted(work=7, is_private=True)
         await send(encrypted)
-        for request in (send(old), send(plain, sequence=0), choose(use_0_5_0(entrant), 1)):
-            with pytest.raises(Invalid, match="upgrade zarathustra"):
+        unsigned_choice = ChoiceRequest(entrant.address, Choice((entrant.commitment,), 1), bytes(65))
+        for request in (
+            send(encrypted, sequence=0),
+            send(plain, sequence=0, terms_signature=None),
+            running.client.call(Entry, "POST", "projects/1/choices", unsigned_choice),
+        ):
+            with pytest.raises(Invalid, match="too old for this relayer: upgrade zarathustra"):
                 await request
         assert get_stored() == (7, True)
 

@@ -1,4 +1,4 @@
-"""A host finds out before paying whether servers know `evaluator/9` and have time for a large test set."""
+"""Hosts and entrants find out before paying whether servers are recent enough, and have time for a large test set."""
 
 from dataclasses import replace
 
@@ -7,17 +7,22 @@ import pytest
 
 from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest
 from tests.kit.portal.live import open_live_site
-from tests.kit.relayer import run_relayer
+from tests.kit.relayed_world import PAY_TO
+from tests.kit.relayed_world import world as world  # noqa: PLC0414
+from tests.kit.relayer import LABELS, release_with_real_check, run_relayer
 from tests.kit.scoring.holdout import large_evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId
+from zarathustra.formats.spec import ProjectSpec
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.runtime.uploads.manifest import Manifest
-from zarathustra.sdk.competitions.entrant.relayer_views import fetch_views
+from zarathustra.sdk.competitions.entrant import relayer_views
 from zarathustra.sdk.competitions.host.hosting import validate_download_time
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers, require_capable_relayer
+from zarathustra.sdk.competitions.leaderboard_rows import start_leaderboard
+from zarathustra.sdk.network.relayers import find_leaderboard_host
 from zarathustra.sdk.publishing.network_support import validate_network
 from zarathustra.sdk.publishing.relayer_payments import plan_late_payments
 from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
@@ -28,6 +33,8 @@ from zarathustra.store.unixfs import CHUNK_BYTES
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 DECLARED, PROJECT = 2 * MAX_DATA_BYTES, ProjectId(1)
+NEW_WALLET = b"\x78" * 20
+TOO_OLD = "is older than release 0.11.0, so its operator must upgrade it"
 
 
 def declare_size(prepared: Contest) -> Contest:
@@ -57,35 +64,69 @@ async def test_upload_service_applies_the_declared_size(prepared):
     assert [await announce(DECLARED), await announce(DECLARED + 1)] == ["wrong_test_set", "oversize"]
 
 
-async def test_relayer_that_lists_no_formats_is_not_paid_and_comes_last_for_entrants(prepared, monkeypatch):
-    contest = await declare_size(prepared).publish(PRIZE_TERMS)
-    fetch_info = RelayerClient.fetch_info
+def report_formats(monkeypatch: pytest.MonkeyPatch, url: str, formats: tuple[str, ...]) -> None:
+    """Have the relayer at `url` list other formats, as another release would."""
 
-    async def fetch_without_formats(client: RelayerClient) -> RelayerInfo:
-        info = await fetch_info(client)
-        return replace(info, formats=()) if client.url == old.url else info
+    async def call(client: RelayerClient, *arguments):
+        response = await original(client, *arguments)
+        is_changed = client.url == url and isinstance(response, RelayerInfo)
+        return replace(response, formats=formats) if is_changed else response
 
-    monkeypatch.setattr(RelayerClient, "fetch_info", fetch_without_formats)
-    other = replace(contest, folder=contest.folder / "other")
-    other.folder.mkdir()
-    async with run_relayer(other, key=EcdsaSecretKey.from_int(0xD001)) as old, run_relayer(contest) as new:
-        reader = replace(contest.reader, network=replace(contest.reader.network, relayers=(old.url, new.url)))
-        plan = await plan_late_payments(reader, contest.owner.address, PROJECT, RelayerBudget(1, "1 ETH"))
-        views, _errors = await fetch_views(reader, PROJECT, ZERO_ADDRESS)
-        assert [relayer.url for relayer in await rank_relayers(reader, PROJECT)] == [new.url, old.url]
+    original = RelayerClient.call
+    monkeypatch.setattr(RelayerClient, "call", call)
 
-    assert [quote.problem for quote in plan.quotes] == ["the relayer's release is too old for evaluator/9", ""]
-    assert plan.request.workload.test_set_bytes == DECLARED
+
+async def test_relayer_without_a_later_format_is_not_paid_and_comes_last_for_entrants(world, monkeypatch):
+    old, new = await world.start_relayer(), await world.start_relayer()
+    later = (*OPT_IN_FORMATS, "evaluator/99")
+    report_formats(monkeypatch, new.url, later)
+    monkeypatch.setattr(relayer_views, "OPT_IN_FORMATS", later)
+    monkeypatch.setattr(ProjectSpec, "opt_in_formats", ["evaluator/99"])
+    reader = world.list_on_network(old, new).open(0).reader
+    plan = await plan_late_payments(reader, world.contest.owner.address, PROJECT, RelayerBudget(1, "1 ETH"))
+    views, _errors = await relayer_views.fetch_views(reader, PROJECT, ZERO_ADDRESS)
+
+    assert [quote.problem for quote in plan.quotes] == ["the relayer's release is too old for evaluator/99", ""]
     assert [(view.url, view.offer.lends) for view in views] == [(new.url, True), (old.url, False)]
+    assert await relayer_views.has_capable_relayer(reader, PROJECT)
+    assert not await relayer_views.has_capable_relayer(world.list_on_network(old).open(0).reader, PROJECT)
+
+
+async def test_second_relayer_serves_entrants_beside_one_that_is_too_old(world, monkeypatch):
+    old, new = await world.start_relayer(), await world.start_relayer()
+    report_formats(monkeypatch, old.url, ("evaluator/9",))
+    entrants = world.list_on_network(old, new)
+    assert (await entrants.enter(0, BEST, **PAY_TO)).holders == (new.url,)
+    assert f"{old.url} {TOO_OLD}" in entrants.warnings
+    await entrants.enter(0, BEST, **PAY_TO | {"pay_to": NEW_WALLET})
+    await release_with_real_check(world.contest)
+    await world.finish(new)
+    assert await world.is_paid(NEW_WALLET)
+
+
+async def test_wallet_change_fails_while_a_relayer_that_is_too_old_has_the_earlier_wallet(world, monkeypatch):
+    old, new = await world.start_relayer(), await world.start_relayer()
+    entrants = world.list_on_network(old, new)
+    await entrants.enter(0, BEST, **PAY_TO)
+    report_formats(monkeypatch, old.url, ())
+    with pytest.raises(Invalid, match=f"prize may not go to 0x7878.*{TOO_OLD}"):
+        await entrants.enter(0, BEST, is_free=True, **PAY_TO | {"pay_to": NEW_WALLET})
+
+
+async def test_leaderboard_goes_to_the_relayer_that_is_not_too_old(prepared, monkeypatch):
+    contest = await prepared.publish(PRIZE_TERMS)
+    second = {"key": EcdsaSecretKey.from_int(0xD001), "data_dir": contest.folder / "second"}
+    async with run_relayer(contest) as old, run_relayer(contest, **second) as new:
+        await old.client.put_labels(PROJECT, LABELS)
+        report_formats(monkeypatch, old.url, ())
+        reader = replace(contest.reader, network=replace(contest.reader.network, relayers=(old.url, new.url)))
+        assert await start_leaderboard(reader, PROJECT, LABELS) == new.url
+        assert (await find_leaderboard_host(reader.network, PROJECT)).url == new.url
 
 
 async def test_nothing_promises_the_services_of_an_only_relayer_that_is_too_old(prepared, monkeypatch, tmp_path):
     contest = await declare_size(prepared).publish(PRIZE_TERMS)
-    market, fetch_info = contest.market, RelayerClient.fetch_info
-
-    async def fetch_without_formats(client: RelayerClient) -> RelayerInfo:
-        return replace(await fetch_info(client), formats=())
-
+    market = contest.market
     monkeypatch.setattr("services.portal.relayers.POLL_SECONDS", 0.05)
     async with (
         run_relayer(contest) as old,
@@ -94,18 +135,19 @@ async def test_nothing_promises_the_services_of_an_only_relayer_that_is_too_old(
         ) as site,
     ):
         await site.wait_for("/projects/1/brief.md", "lent by the relayer")
-        monkeypatch.setattr(RelayerClient, "fetch_info", fetch_without_formats)
+        report_formats(monkeypatch, old.url, ())
         await site.wait_for("/projects/1/brief.md", "only if you claim a gain")
         page = (await site.ask("/projects/1"))[2].decode()
         reader = replace(contest.reader, network=replace(contest.reader.network, relayers=(old.url,)))
         plan = await plan_late_payments(reader, contest.owner.address, PROJECT, RelayerBudget(1, "1 ETH"))
         await pull_project(reader, PROJECT, tmp_path / "pulled")
-        with pytest.raises(Invalid, match="too old for evaluator/9, so there can be no leaderboard"):
-            await require_capable_relayer(reader, PROJECT)
+        with pytest.raises(Invalid, match=TOO_OLD):
+            await find_leaderboard_host(reader.network, PROJECT)
 
     assert "Enter for free" not in page
     assert "lends the bond" not in page
     assert "only if you claim a gain" in (tmp_path / "pulled" / "brief.md").read_text()
+    assert plan.request.workload.test_set_bytes == DECLARED
     assert plan.describe().startswith("Entry is not free, because the network's relayers are too old")
     assert "pay-relayers" not in plan.describe()
 

@@ -14,7 +14,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.relaying.messages import build_payment_memo
-from zarathustra.relaying.responses import EntryState, Quote
+from zarathustra.relaying.responses import EntryState
 from zarathustra.relaying.workload import Workload
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget, build_request, choose_relayers, fetch_quotes
@@ -133,13 +133,3 @@ async def test_missing_engine_is_not_sold_even_while_the_evaluator_is_down(conte
         for work, error in ((-1, "must be from 0"), (10**17, "has time to score 0")):
             with pytest.raises(Invalid, match=error):
                 await running.client.fetch_quote(replace(REQUEST, workload=Workload("float32", work)))
-
-
-async def test_earlier_relayer_is_not_paid_for_a_base_that_it_cannot_load(contest, monkeypatch):
-    monkeypatch.setattr("services.relayer.payments.Quote", lambda *fields: Quote(*fields[:-1]))
-    async with run_relayer(contest) as running:
-        network = replace(contest.reader.network, relayers=(running.url,))
-        [small] = await fetch_quotes(network, replace(REQUEST, workload=Workload("float32", 1, 64 << 20)))
-        [large] = await fetch_quotes(network, replace(REQUEST, workload=Workload("float32", 1, 65 << 20)))
-    assert not small.problem
-    assert "cannot load a base this large" in large.problem

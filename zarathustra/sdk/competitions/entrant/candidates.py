@@ -56,7 +56,7 @@ def list_held_by_all(views: Iterable[RelayerView], errors: Sequence[ZarathustraE
 
     One relayer alone could invent an entry with a high score, so there are none if another did not respond.
     """
-    holders = [view for view in views if view.keeps_counting_entries]
+    holders = [view for view in views if view.held]
     if errors or not holders:
         return {}
     agreed = set.intersection(*(view.held for view in holders))
@@ -67,10 +67,8 @@ def list_kept(view: RelayerView, preferences: Preferences, tickets: Sequence[Tic
     """Return the tickets that a relayer should keep in an open competition, beside those from other machines."""
     own = {ticket: _find_candidate(view, preferences, ticket) for ticket in tickets}
     others = view.held - {one.commitment for one in own.values()} - set(preferences.left)
-    # If the relayer does not report the order, the other machines' entries count as the latest.
-    latest = 0 if view.release.applies_counting_rule else choose_sequence(0)
     foreign = [
-        Candidate(one.commitment, one.sequence or latest, one.public_score)
+        Candidate(one.commitment, one.sequence, one.public_score)
         for one in view.status.entries
         if one.commitment in others
     ]
@@ -85,7 +83,7 @@ def _find_candidate(view: RelayerView, preferences: Preferences, ticket: Ticket)
     local = preferences.get_candidate(ticket)
     if (entry := view.find_entry(ticket)) is None:
         return local
-    if view.release.applies_counting_rule and view.holds(ticket):  # its own facts decide what it keeps
+    if view.holds(ticket):  # its own facts decide what it keeps
         return Candidate(entry.commitment, entry.sequence, entry.public_score)
     public_score = local.public_score if entry.public_score is None else entry.public_score
     return Candidate(entry.commitment, max(entry.sequence, local.sequence), public_score)

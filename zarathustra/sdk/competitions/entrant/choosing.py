@@ -106,10 +106,10 @@ class _Picker:
         picks = Picks(picked, choose_sequence(find_picks(self._file.load(), views).sequence))
         set_pending(*self._place, commitment=None)
         self._file.update(pinned=picked, pinned_at=picks.sequence)
-        _taken, refusals = await ask_relayers([view.client for view in views if view.release.takes_picks], send)
+        _taken, refusals = await ask_relayers([view.client for view in views], send)
         errors = [*errors, *(one for one in refusals.values() if one.reason is not Reason.NOT_FOUND)]
-        if errors or any(view.held and not view.release.takes_picks for view in views):
-            why = choose_error(errors).message if errors else "it runs an earlier release"
+        if errors:
+            why = choose_error(errors).message
             self._notify(build_warning(f"A relayer lacks your picks, so another machine could replace them: {why}."))
 
     async def _choose_on_chain(
@@ -126,7 +126,7 @@ class _Picker:
         for ticket in self.tickets:
             if ticket.commitment in added:
                 await self._registrar.scores.try_post(ticket)
-                await self._registrar.store(ticket, *await self._fetch_views(), wanted=wanted)
+                await self._registrar.store(ticket, *await self._fetch_views())
         await self._registrar.choose(wanted, views)
 
     def _list_oldest_first(self, views: Sequence[RelayerView], errors: Sequence[ZarathustraError]) -> list[bytes]:

@@ -5,9 +5,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import validate_code_url
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.network.relayers import sign_in, try_relayers
+from zarathustra.sdk.network.relayers import list_relayers_of, sign_in, try_relayers
 
 
 async def deliver_code(client: Client, project_id: ProjectId, url: str) -> str:
@@ -23,4 +22,4 @@ async def deliver_code(client: Client, project_id: ProjectId, url: str) -> str:
         await (await sign_in(client, relayer)).set_code_url(project_id, url)
         return relayer.url
 
-    return await try_relayers(await rank_relayers(client.reader, project_id), deliver)
+    return await try_relayers(await list_relayers_of(client.reader.network, project_id), deliver)

@@ -41,7 +41,7 @@ from zarathustra.sdk.competitions.entrant.local_models import LocalModels, build
 from zarathustra.sdk.competitions.entrant.positions import Entries, Position, fetch_entries
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
-from zarathustra.sdk.competitions.relayer_formats import fetch_objection_of_all
+from zarathustra.sdk.competitions.entrant.relayer_views import has_capable_relayer
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.pacing import SlotTimer
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -403,10 +403,9 @@ class Entrant:
         )
         if (
             funds
-            and reader.network.relayers
             and get_ruleset(entries.competition).allows_relayers
             and not entries.claimed
-            and not await fetch_objection_of_all(reader, self._project_id)
+            and await has_capable_relayer(reader, self._project_id)
         ):
             funds += " `submission resume --free` asks a relayer to lend you the bond."
         warnings = [funds, await fetch_registration_warning(reader, self._folder, account, entries)]

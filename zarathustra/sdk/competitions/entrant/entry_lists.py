@@ -1,7 +1,6 @@
 """Lists an account's entries in competitions from the relayers and the chain, so that no local file is needed."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
@@ -13,11 +12,10 @@ from zarathustra.core.formatting.python_advice import to_python
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.measures import Measure, format_number
-from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, EntryStatus, ListedEntry, clean_row, merge_entries
+from zarathustra.relaying.client import OutdatedRelayer, RelayerClient
+from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, EntryStatus, ListedEntry, merge_entries
 from zarathustra.relaying.precision import is_plausible
-from zarathustra.relaying.responses import Baseline, EntryState, History, HistoryRow
-from zarathustra.sdk.competitions.entrant.relayer_views import HELD
+from zarathustra.relaying.responses import Baseline
 from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
 from zarathustra.sdk.competitions.score_values import to_value
 from zarathustra.sdk.network.client import Reader
@@ -103,20 +101,10 @@ async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[
     """Return the competitions in which relayers know of an account, and a warning for each relayer that is down."""
 
     async def fetch(relayer: RelayerClient) -> list[ProjectId]:
-        try:
-            return sorted(await relayer.fetch_entered(account))[-MAX_COMPETITIONS:]
-        except Invalid:  # a relayer of 0.4.0
-            served = sorted((await relayer.fetch_info()).projects)[-MAX_COMPETITIONS:]
-            return [one for one in served if await _has_entered(relayer, one, account)]
+        return sorted(await relayer.fetch_entered(account))[-MAX_COMPETITIONS:]
 
     found, errors = await ask_relayers(list_relayers(reader.network), fetch)
     return {one for projects in found for one in projects if 0 < one <= MAX_PROJECT}, _warn_of_outages(errors)
-
-
-async def _has_entered(relayer: RelayerClient, project_id: ProjectId, account: Address) -> bool:
-    with suppress(Invalid):
-        return bool((await relayer.fetch_status(project_id, account)).entries)
-    return False
 
 
 async def fetch_entry_list(
@@ -127,8 +115,12 @@ async def fetch_entry_list(
     Logs are searched only if no relayer lists an entry. Raises Invalid if the project is no competition.
     """
     competition = await require_competition(reader, project_id)
-    histories, errors = await ask_relayers(list_relayers(reader.network), partial(_fetch_history, project_id, account))
+    histories, errors = await ask_relayers(
+        list_relayers(reader.network), lambda one: one.fetch_history(project_id, account)
+    )
     warnings = _warn_of_outages(errors)
+    if not histories:
+        warnings += [error.message for error in errors.values() if isinstance(error, OutdatedRelayer)]
     rows = [row for history in histories for row in history.rows]
     commitments = [row.commitment for row in rows if row.commitment]
     if not commitments:
@@ -148,25 +140,6 @@ async def fetch_entry_list(
     winner = await find_winner(reader, project_id, competition) if chain.won else None
     prize = winner.amount if winner else ""
     return EntryList(project_id, entries, measure, baseline, tuple(warnings), competition.phase.is_over, prize)
-
-
-async def _fetch_history(project_id: ProjectId, account: Address, relayer: RelayerClient) -> History:
-    """Return a relayer's list. One of 0.4.0 has none, and tells only the account's best public score."""
-    with suppress(Invalid):
-        return await _add_storage(project_id, account, relayer, await relayer.fetch_history(project_id, account))
-    best = [row for row in (await relayer.fetch_board(project_id)).rows if row.account == account][:1]
-    clean = partial(clean_row, await relayer.fetch_digests(), project_id)
-    return History(tuple(clean(HistoryRow(account, None, row.uploaded_at, row.score)) for row in best))
-
-
-async def _add_storage(project_id: ProjectId, account: Address, relayer: RelayerClient, history: History) -> History:
-    """Add which entries a relayer of 0.5.0 has. It reports a deleted one as registered, with a reason."""
-    if not history.rows or any(row.is_stored is not None for row in history.rows):
-        return history
-    entries = (await relayer.fetch_status(project_id, account)).entries
-    stored: dict[bytes | None, bool] = {one.commitment: True for one in entries if one.state in HELD}
-    stored |= {one.commitment: False for one in entries if one.state is EntryState.REGISTERED and one.detail}
-    return replace(history, rows=tuple(replace(row, is_stored=stored.get(row.commitment)) for row in history.rows))
 
 
 async def _fetch_chain_entries(

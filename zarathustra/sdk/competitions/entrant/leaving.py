@@ -90,7 +90,7 @@ class Leaver:
             return
         other = view.status.payee if view.status.payee != payee.address else None
         # A withdrawal has no sequence number, so signing an old wish again would undo another machine's change.
-        if not other or self.preferences.is_changing_payee or not needs_withdrawal(self.client, view):
+        if not other or self.preferences.is_changing_payee or not needs_withdrawal(self.client, view.project_id):
             try:
                 await send_payee(self.client, view, payee, self.notify)
             except Invalid as error:
@@ -105,8 +105,6 @@ class Leaver:
         if view.format_objection:  # its own refusal would blame the evaluator, which it cannot read
             raise view.build_refusal(view.format_objection)
         is_private = self.preferences.is_private(ticket)
-        if is_private and not view.release.hides_private_scores:
-            self.notify(build_warning(f"The relayer {view.url} runs 0.4.0, and shows even private scores."))
         own = await get_commitments(self.client.reader, ticket.project_id).fetch_ticket_for(ticket, view.url)
         model = self.models.read_model(ticket)
         account = await sign_in(self.client, view.client)
@@ -118,7 +116,7 @@ class Leaver:
         is_trusted = bool(self.preferences.left) and view.url == self.preferences.url
         if len(holders) < WANTED_RELAYERS or is_trusted:
             return await self._update(view, submitted, picks) if self._should_hold(view, submitted, picks) else None
-        if view.held and view.release.takes_payees:  # it may have stood in earlier, and must not pay an old wallet
+        if view.held:  # it may have stood in earlier, and must not pay an old wallet
             await self.sign_payee(view)
         return None
 
@@ -126,14 +124,13 @@ class Leaver:
         """Return whether a relayer is meant to have the submitted model or, if there is none, any earlier one."""
         if submitted:
             return _may_have(view, self.preferences, submitted)
-        return bool(self._list_wanted(view, picks)) or view.keeps_counting_entries
+        return bool(view.held or self._list_wanted(view, picks))
 
     async def _update(self, view: RelayerView, submitted: Ticket | None, picks: Picks) -> RelayerView:
         """Send a relayer the picks, the models and the payee that it lacks, and return its new view."""
         view = await self._send_picks(view, picks)
         sent: list[Ticket] = []
         if submitted:
-            await self._protect_from_eviction(view, submitted, picks)
             view = await self._upload(view, submitted, picks, is_latest=True)
             sent.append(submitted)
         # An upload can replace another model, so each new view decides what is still missing.
@@ -161,21 +158,12 @@ class Leaver:
     async def _send_picks(self, view: RelayerView, picks: Picks) -> RelayerView:
         """Tell a relayer the picks that it has missed, before an upload could replace one of them."""
         is_open = self.entries.competition.phase is Phase.REGISTRATION
-        accepts_picks = is_open and view.release.takes_picks and bool(view.held)
+        accepts_picks = is_open and bool(view.held)
         known_sequence = view.status.picks.picks.sequence if view.status.picks else 0
         if not accepts_picks or picks.sequence <= known_sequence:
             return view
         await (await sign_in(self.client, view.client)).set_picks(view.project_id, picks)
         return await view.refresh()
-
-    async def _protect_from_eviction(self, view: RelayerView, submitted: Ticket, picks: Picks) -> None:
-        """Upload the models again that should stay, if the submitted one would make the relayer delete its oldest."""
-        if self.entries.competition.is_by_invitation:
-            return
-        if view.release.evicts_oldest_upload and view.is_full:
-            for ticket in self._list_wanted(view, picks):
-                if ticket != submitted and view.holds(ticket):
-                    await self._put(view, ticket)
 
     async def _upload(self, view: RelayerView, ticket: Ticket, picks: Picks, *, is_latest: bool = False) -> RelayerView:
         """Send a model, and then the picks, which a relayer gets only once it has a model. Return its new view."""
@@ -289,11 +277,7 @@ def _list_holders(views: Sequence[RelayerView], preferences: Preferences, entrie
     paying = [view for view in views if view.pays(wallet) or not entries.has_prize]
     picks, elsewhere = find_picks(preferences, views), set(() if needed else entries.chosen)
     wanted = {view: _list_wanted(view, preferences, entries, picks) for view in paying if view.held >= elsewhere}
-    return [
-        view.url
-        for view, tickets in wanted.items()
-        if (tickets or view.keeps_counting_entries) and all(map(view.holds, tickets))
-    ]
+    return [view.url for view, tickets in wanted.items() if (tickets or view.held) and all(map(view.holds, tickets))]
 
 
 def _list_wanted(view: RelayerView, preferences: Preferences, entries: Entries, picks: Picks) -> list[Ticket]:
@@ -306,5 +290,4 @@ def _list_wanted(view: RelayerView, preferences: Preferences, entries: Entries, 
 
 
 def _may_have(view: RelayerView, preferences: Preferences, ticket: Ticket) -> bool:
-    may_have_encrypted = ticket.parameters_cid in preferences.encrypted and view.release.takes_encrypted_entries
-    return may_have_encrypted or preferences.trusts(view.url, ticket)
+    return ticket.parameters_cid in preferences.encrypted or preferences.trusts(view.url, ticket)

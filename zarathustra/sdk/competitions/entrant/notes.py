@@ -5,9 +5,8 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import MAX_COMMITMENTS
 from zarathustra.sdk.competitions.entrant.commitments import get_commitments
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.network.relayers import ask_relayers, choose_error, sign_in
+from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers_of, sign_in
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket
 
@@ -19,11 +18,9 @@ async def send_note(client: Client, ticket: Ticket, file_hash: bytes, text: str,
     async def send(relayer: RelayerClient) -> None:
         await (await sign_in(client, relayer)).put_note(ticket.project_id, commitments, file_hash, text)
 
-    relayers = await rank_relayers(client.reader, ticket.project_id)
+    relayers = await list_relayers_of(client.reader.network, ticket.project_id)
     saved, errors = await ask_relayers(relayers[:WANTED_RELAYERS], send)
     if text and not saved:
         error = choose_error(errors.values())
-        why = (
-            "the relayer runs 0.4.0, or does not know the entry" if error.reason is Reason.NOT_FOUND else error.message
-        )
+        why = "the relayer does not know the entry" if error.reason is Reason.NOT_FOUND else error.message
         notify(build_warning(f"Your note is not saved: {why}."))

@@ -32,7 +32,7 @@ UPGRADE_WARNING: Final = (
     "than 0.6.0, so the account's code could then void your entry."
 )
 KEY_WARNING: Final = (
-    "Keep your account's secret key until the prize has arrived. With contracts or a relayer of 0.4.0, anybody can "
+    "Keep your account's secret key until the prize has arrived. With contracts of 0.4.0, anybody can "
     "have a prize paid to your account instead of your wallet."
 )
 
@@ -131,13 +131,11 @@ class PrizeWallet:
         wallets = {status.payee for status in statuses if status.payee}
         if current.sequence:
             wallets.add(current.address)
-        # A relayer of 0.4.0 reports that it has a wallet, but not which.
-        has_unnamed = any(status.withdrawal is not WithdrawalState.NONE and not status.payee for status in statuses)
-        return WalletsInForce(frozenset(wallets), is_complete=not (errors or has_unnamed))
+        return WalletsInForce(frozenset(wallets), is_complete=not errors)
 
     @property
     def _has_payees(self) -> bool:
-        return self.client.reader.deployment.get_release(self.project_id).has_payer_claims
+        return not needs_withdrawal(self.client, self.project_id)
 
     async def _fetch_current(self) -> Payee:
         return await self.client.reader.holdout.fetch_payee(self.project_id, self.client.address)
@@ -172,7 +170,7 @@ class PrizeWallet:
             return
         claims = await client.reader.holdout.fetch_claims(self.project_id)
         has_claim = any(one.author == client.address and one.status is ClaimStatus.STANDING for one in claims)
-        takes_payee = self._has_payees and any(view.release.takes_payees for view in informed)
+        takes_payee = self._has_payees and bool(informed)
         needs_chain = has_claim and bool(takes_payee or current.sequence)
         will_hand_over = self.file.load().is_free and not has_claim  # `resume` sends the wallet with the model
         if not errors and not needs_chain and (informed or will_hand_over):
@@ -187,6 +185,8 @@ class PrizeWallet:
     async def _tell_relayers(self, payee: Payee) -> tuple[list[RelayerView], list[ZarathustraError]]:
         """Return the relayers that have taken a payee, and the errors of those that may still have an earlier one."""
         views, errors = await fetch_views(self.client.reader, self.project_id, self.client.address)
+        if errors and await self._can_ignore_others(views):
+            errors = []
         informed = []
         for view in views:
             try:
@@ -196,6 +196,13 @@ class PrizeWallet:
             except ZarathustraError as error:
                 errors.append(error)
         return informed, errors if self.file.load().is_changing_payee or not informed else []
+
+    async def _can_ignore_others(self, views: Sequence[RelayerView]) -> bool:
+        """Return whether the relayers without a view, such as an outdated one, report that the account is unknown."""
+        urls, place = {view.url for view in views}, (self.project_id, self.client.address)
+        others = [relayer for relayer in list_relayers(self.client.reader.network) if relayer.url not in urls]
+        statuses, errors = await ask_relayers(others, lambda relayer: relayer.fetch_status(*place))
+        return not errors and not any(status.entries or status.payee for status in statuses)
 
     async def _send_from_account(self, payee: Payee) -> None:
         self.notify(_announce(payee))
@@ -224,10 +231,9 @@ def _announce(payee: Payee) -> Notice:
     return Notice("sets wallet", f"{format_address(payee.address)}, your latest --pay-to", {"pay_to": payee.address})
 
 
-def needs_withdrawal(client: Client, view: RelayerView) -> bool:
-    """Return whether a relayer or its market is from 0.4.0, and takes a signed withdrawal instead of a payee."""
-    market_takes_payees = client.reader.deployment.get_release(view.project_id).has_payer_claims
-    return not (view.release.takes_payees and market_takes_payees)
+def needs_withdrawal(client: Client, project_id: ProjectId) -> bool:
+    """Return whether a project's market is from 0.4.0, and takes a signed withdrawal instead of a payee."""
+    return not client.reader.deployment.get_release(project_id).has_payer_claims
 
 
 async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: Notify) -> None:
@@ -235,7 +241,7 @@ async def send_payee(client: Client, view: RelayerView, payee: Payee, notify: No
     if not view.pays(payee.address):
         notify(_announce(payee))
     asks_code = not client.reader.deployment.get_release(view.project_id).tries_ecdsa_first
-    if needs_withdrawal(client, view):
+    if needs_withdrawal(client, view.project_id):
         await authorize_withdrawal(client, view.client, view.project_id, payee.address)
         notify(build_warning(f"{KEY_WARNING} {UPGRADE_WARNING}" if asks_code else KEY_WARNING))
         return

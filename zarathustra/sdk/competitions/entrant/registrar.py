@@ -32,10 +32,9 @@ from zarathustra.sdk.competitions.entrant.positions import fetch_entries, fetch_
 from zarathustra.sdk.competitions.entrant.preferences import PreferencesFile
 from zarathustra.sdk.competitions.entrant.public_scores import PublicScores
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import choose_error, list_relayers, sign_in
+from zarathustra.sdk.network.relayers import choose_error, list_relayers, list_relayers_of, sign_in
 from zarathustra.sdk.submissions.retrying import Notice, Notify
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
@@ -138,37 +137,22 @@ class Registrar:
                 with suppress(ZarathustraError):  # it needs the signature only after a reorg
                     await request(await sign_in(client, relayer))
 
-    async def store(
-        self,
-        ticket: Ticket,
-        views: Sequence[RelayerView],
-        errors: Sequence[ZarathustraError],
-        wanted: Sequence[bytes] = (),
-    ) -> None:
-        """Leave an entry with relayers before it is chosen, together with any other `wanted` ones.
-
-        Relayers of 0.5.0 accept an upload only after the choice. If the others fail, this relies on them only if a slot
-        is free, because an entry that is not stored must never replace one that is.
-        """
+    async def store(self, ticket: Ticket, views: Sequence[RelayerView], errors: Sequence[ZarathustraError]) -> None:
+        """Leave an entry with relayers before it is chosen, so that a failed upload replaces no stored entry."""
         preferences = self._file.load()
+        if not preferences.is_left(ticket):
+            return
         if ticket.parameters_cid not in preferences.encrypted:
             views = [view for view in views if preferences.trusts(view.url, ticket)]
-        storing_now = [view for view in views if view.release.stores_before_choice]
-        can_store_later = len(storing_now) < len(views)
-        is_any_down = any(isinstance(one, Retry) for one in errors)
-        must_store_later = can_store_later and not storing_now and not is_any_down
-        if not preferences.is_left(ticket) or must_store_later:
-            return
         entries = await fetch_entries(self._reader, self._project_id, self._client.address, [ticket])
         leaver = Leaver(
             self._client, LocalModels(self._reader, self._folder, self._project_id), preferences, entries, self._notify
         )
         try:
-            await leaver.leave_with(storing_now, errors, ticket)
+            await leaver.leave_with(views, errors, ticket)
             self.stored.add(ticket)
         except ZarathustraError as error:
-            has_free_slot = len({*entries.chosen, *wanted, ticket.commitment}) <= entries.competition.slots
-            if self._needs_holder and not (has_free_slot and can_store_later):
+            if self._needs_holder:
                 error.add_note(NOT_STORED)
                 raise
 
@@ -381,7 +365,7 @@ class Registrar:
         preferences = self._file.load()
         if not preferences.is_free:
             return []
-        return await rank_relayers(self._reader, self._project_id, first=preferences.url)
+        return await list_relayers_of(self._reader.network, self._project_id, first=preferences.url)
 
     def _remember(self, url: str) -> None:
         if not self._file.load().left:  # the entrant has trusted only that relayer with its unencrypted models

@@ -1,7 +1,7 @@
 """Registers a model in a competition, for free or for gas, and puts it on the public leaderboard."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -16,7 +16,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.kinds.predictions.description import LOOKS_SHUFFLED
 from zarathustra.relaying.messages import validate_name, validate_note
-from zarathustra.relaying.relayer_releases import get_relayer_release
 from zarathustra.relaying.responses import Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
 from zarathustra.sdk.competitions.entrant.class_rules import require_private_entries
@@ -32,9 +31,8 @@ from zarathustra.sdk.competitions.entrant.preferences import Preferences, Prefer
 from zarathustra.sdk.competitions.entrant.registrar import Registrar
 from zarathustra.sdk.competitions.entrant.relay import Relay
 from zarathustra.sdk.competitions.entrant.relayer_views import WANTED_RELAYERS, fetch_views
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.network.relayers import list_relayers_of
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.projects.scoring import fetch_measure
@@ -50,7 +48,7 @@ TRUST_WARNING: Final = (
     "ordinary competition could."
 )
 CANNOT_ENCRYPT: Final = (
-    "This competition or its relayers are from release 0.4.0, and take no encrypted entries. You must come back after "
+    "This competition was published without a release key, so it takes no encrypted entries. You must come back after "
     "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
 )
 CHANGE_WALLET: Final = "To set the wallet, resubmit the file of an entry that counts, with --pay-to."
@@ -391,7 +389,7 @@ async def _save_preferences(
     else:
         could_replace_left_entry = competition.is_by_invitation and is_served and options.is_free is not False
         should_leave = could_replace_left_entry and await _has_uploaded_elsewhere(client, project_id)
-    is_encrypted = should_leave and await _can_encrypt(client, project_id)
+    is_encrypted = should_leave and await fetch_release_key(reader, project_id) is not None
 
     def add_entry(saved: Preferences) -> Preferences:
         other_private, other_encrypted = _remove(saved.private, cid), _remove(saved.encrypted, cid)
@@ -424,22 +422,9 @@ def _remove(cids: tuple[Cid, ...], cid: Cid) -> tuple[Cid, ...]:
     return tuple(one for one in cids if one != cid)
 
 
-async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
-    """Return whether a competition has a release key, and a relayer that takes encrypted entries or is just down."""
-    if await fetch_release_key(client.reader, project_id) is None:
-        return False
-    are_all_down = True
-    for relayer in list_relayers(client.reader.network):
-        with suppress(ZarathustraError):
-            if get_relayer_release((await relayer.fetch_info()).protocol).takes_encrypted_entries:
-                return True
-            are_all_down = False
-    return are_all_down
-
-
 async def _find_trusted_relayer(reader: Reader, ticket: Ticket, preferences: Preferences) -> str:
     """Return the URL of the one relayer that gets unencrypted entries: the account's own, or the first that serves."""
-    urls = [one.url for one in await rank_relayers(reader, ticket.project_id, first=preferences.url)]
+    urls = [one.url for one in await list_relayers_of(reader.network, ticket.project_id, first=preferences.url)]
     if preferences.url in urls:
         return preferences.url
     views, _errors = await fetch_views(reader, ticket.project_id, ticket.contributor)

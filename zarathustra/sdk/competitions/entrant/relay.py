@@ -37,10 +37,9 @@ from zarathustra.sdk.competitions.entrant.relayer_views import (
     fetch_views,
 )
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
-from zarathustra.sdk.competitions.relayer_formats import rank_relayers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import choose_error, sign_in, try_relayers
+from zarathustra.sdk.network.relayers import choose_error, list_relayers_of, sign_in, try_relayers
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
@@ -90,7 +89,7 @@ class Relay:
         if not holder and self.preferences.has_left:
             views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
             holder = next((view.url for view in views if view.held), "")
-        relayers = await rank_relayers(self._reader, self._project_id, first=holder or self.preferences.url)
+        relayers = await list_relayers_of(self._reader.network, self._project_id, first=holder or self.preferences.url)
         for other in () if target else relayers[1:]:  # it may have stood in during an outage
             with suppress(ZarathustraError):
                 await request(other)
@@ -180,16 +179,14 @@ class Relay:
         return holders
 
     async def _should_add(self, view: RelayerView, position: Position, working: int) -> bool:
-        """Return whether one more relayer should get the model. One that could void or expose it is a last resort."""
+        """Return whether one more relayer should get the model. One that could void it is a last resort."""
         if position.claim and position.claim.payer == view.info.address:
             return True
         if position.claim and position.competition.phase is not Phase.CLAIMS:
             return False
         reader, ticket = self._reader, require_ticket(position)
         could_void = await get_commitments(reader, ticket.project_id).could_void(ticket, view.url)
-        could_expose = self.preferences.is_private(ticket) and not view.release.hides_private_scores
-        is_last_resort = could_void or could_expose
-        return working < (1 if is_last_resort else WANTED_RELAYERS)
+        return working < (1 if could_void else WANTED_RELAYERS)
 
     async def _supply(self, leaver: Leaver, view: RelayerView, position: Position) -> RelayerView:
         """Send one relayer the model and the payee if it lacks them. Raises if it refuses, or has claimed falsely."""
@@ -242,7 +239,7 @@ class Relay:
             account = await sign_in(self._client, relayer)
             await account.report_score(self._project_id, ticket.commitment, scores.challenger_score)
 
-        await try_relayers(await rank_relayers(self._reader, self._project_id), request)
+        await try_relayers(await list_relayers_of(self._reader.network, self._project_id), request)
         with suppress(ZarathustraError):
             ranking = (await fetch_leaderboards(self._reader, self._project_id)).final
             rows = ranking.rows if ranking else ()

@@ -2,15 +2,15 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
-from zarathustra.core.competition.counting import KEPT_PER_ACCOUNT
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.relayer_releases import RelayerRelease, get_relayer_release
 from zarathustra.relaying.responses import (
     AccountStatus,
     Entry,
@@ -20,9 +20,9 @@ from zarathustra.relaying.responses import (
     WithdrawalState,
 )
 from zarathustra.sdk.competitions.entrant.commitments import derive_ticket
-from zarathustra.sdk.competitions.relayer_formats import fetch_format_objection
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import ask_relayers, list_relayers
+from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.submissions.tickets import Ticket
 
 WANTED_RELAYERS: Final = 2  # an entry is paid if either of them is honest
@@ -46,20 +46,6 @@ class RelayerView:
     @property
     def url(self) -> str:
         return self.client.url
-
-    @property
-    def release(self) -> RelayerRelease:
-        return get_relayer_release(self.info.protocol)
-
-    @property
-    def is_full(self) -> bool:
-        """Whether one more upload would make the relayer drop an entry, in a competition that is open to everyone."""
-        return len(self.held) >= KEPT_PER_ACCOUNT
-
-    @property
-    def keeps_counting_entries(self) -> bool:
-        """Whether the relayer has entries of the account, from any machine, and keeps those that count by itself."""
-        return self.release.applies_counting_rule and bool(self.held)
 
     @property
     def held(self) -> set[bytes]:
@@ -88,8 +74,6 @@ class RelayerView:
     def pays(self, wallet: Address | None) -> bool:
         """Return whether the relayer can send a prize to `wallet`, or to any address if that is None."""
         is_signed = self.status.withdrawal in (WithdrawalState.WAITING, WithdrawalState.SENT)
-        if not self.release.takes_payees:  # it does not report the wallet
-            return is_signed
         return is_signed and wallet in (None, self.status.payee)
 
     def require_held(self, ticket: Ticket) -> None:
@@ -117,7 +101,7 @@ async def fetch_views(
 
     async def fetch_view(relayer: RelayerClient) -> RelayerView:
         info, offer = await relayer.fetch_info(), await relayer.fetch_offer(project_id)
-        if objection := await fetch_format_objection(reader, project_id, info):
+        if objection := await _fetch_format_objection(reader, project_id, info):
             offer = replace(offer, lends=False, detail=objection)
         status = await relayer.fetch_status(project_id, account)
         return RelayerView(
@@ -135,13 +119,35 @@ async def fetch_views(
     return sorted(views, key=_rank), list(errors.values())
 
 
+async def has_capable_relayer(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether a relayer of the network can score a competition, or might once it responds."""
+
+    async def can_score(relayer: RelayerClient) -> bool:
+        return not await _fetch_format_objection(reader, project_id, await relayer.fetch_info())
+
+    results, errors = await ask_relayers(list_relayers(reader.network), can_score)
+    return any(results) or any(isinstance(error, Retry) for error in errors.values())
+
+
+async def _fetch_format_objection(reader: Reader, project_id: ProjectId, info: RelayerInfo) -> str:
+    """Return why a relayer cannot score a competition, or "" if it can or the project's files are unavailable.
+
+    A relayer that lacks a later release's format still offers its services, and declines each model on arrival.
+    """
+    if info.find_format_objection(OPT_IN_FORMATS):  # a current relayer costs no download
+        with suppress(ZarathustraError):
+            spec = await fetch_spec(reader, project_id, "architecture", "evaluator")
+            return info.find_format_objection(spec.opt_in_formats)
+    return ""
+
+
 def _rank(view: RelayerView) -> tuple[bool, ...]:
     """Sort key for the network file's order, in which a relayer's own word can only move it back.
 
     Otherwise the owner's relayer could get every ciphertext, by reporting a payment or an earlier entry.
     """
     serves_account = view.offer.lends or view.held
-    return not serves_account, view.is_owner, not view.release.takes_encrypted_entries
+    return not serves_account, view.is_owner
 
 
 async def collect_holders(

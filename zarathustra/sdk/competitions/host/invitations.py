@@ -167,7 +167,7 @@ class Issuer:
         if (await self.reader.holdout.fetch_competition(self.project_id)).phase is not Phase.REGISTRATION:
             raise Invalid(Reason.WRONG_PHASE, "entries are closed, so a new link would only erase the person's result")
         if not (relayers := self._list_relayers()):
-            raise Invalid(Reason.BAD_SETTING, "replacing a link needs a relayer of release 0.6.0 or later")
+            raise Invalid(Reason.BAD_SETTING, "replacing a link needs a relayer, and none is available")
         code = (await self.fetch_current(person)).address
         await try_relayers(relayers, lambda relayer: relayer.revoke(self.project_id, code, self.sign))
         self.revoked.add(code)

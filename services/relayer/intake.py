@@ -95,8 +95,6 @@ class Intake:
         """Store a registered model that is encrypted to the release key. Only its size can be checked for now."""
         account, commitment, file_hash = request.account, request.commitment, request.file_hash
         verify_encrypted(self._context, snapshot.project_id, request)
-        if not 0 <= request.work < 1 << 63:
-            raise Invalid(Reason.OUT_OF_RANGE, "work must be the entry's work per sample, or 0")
         model = replace(self._build(snapshot, request, commitment, request.claim_signature, client), work=request.work)
         model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
         model = replace(model, public_score=request.public_score)

@@ -30,6 +30,11 @@ async def refuse_bonds(route: Route) -> None:
     await route.fulfill(response=response, json=await response.json() | {"lends": False, "detail": "no bond is left"})
 
 
+async def list_no_formats(route: Route) -> None:
+    response = await route.fetch()
+    await route.fulfill(response=response, json=await response.json() | {"formats": []})
+
+
 async def test_form_refuses_or_reports_what_could_cost_a_prize(
     anvil: Anvil, market: TestMarket, tmp_path: Path
 ) -> None:
@@ -46,6 +51,7 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
 
         ada, bob = await invite(replace(contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER])), 1, 2)
         await scene.visitor.open("/projects/1/enter")
+        await tab.route(info := f"{scene.relayers[1].url}/v1/relayer", list_no_formats)  # too old, but harmless
         await submit("typing error", payee=MISTYPED)
         await market.rpc.call("anvil_setCode", rejecting := "0x" + "79" * 20, "0x5f5ffd")
         await submit("it rejects ETH", payee=rejecting, joinCode=ada.code)
@@ -56,11 +62,18 @@ async def test_form_refuses_or_reports_what_could_cost_a_prize(
         await submit("contains an account secret", note=secret)
         await submit("Download its backup", payee=f"0x{account.hex()}")
         await submit("has no checksum", is_done=True, payee=MISTYPED.lower(), joinCode=ada.code)
+        await tab.unroute(info)
+        await submit("has no checksum", is_done=True, payee=MISTYPED.lower())
 
         await tab.route(down := f"{scene.relayers[1].url}/**", lambda route: route.abort())
         for _ in range(2):
             await submit("may still go to your earlier address", payee=OTHER)
         await tab.unroute(down)
+        await submit(f"replaces {OTHER}", is_done=True, payee=MISTYPED.lower())
+
+        await tab.route(info, list_no_formats)
+        await submit("is down or too old", payee=OTHER)  # it has the earlier wallet
+        await tab.unroute(info)
         await submit(f"replaces {OTHER}", is_done=True, payee=MISTYPED.lower())
 
         await tab.clock.set_system_time(time.time() + 3_600)  # a teammate whose clock is ahead

@@ -41,7 +41,7 @@ async def test_models_are_admitted_by_their_declared_work_and_held_to_it(contest
             await entrant.leave_encrypted()
         with pytest.raises(Invalid, match="no time left"):
             await refused.leave_encrypted()
-        with pytest.raises(Invalid, match="work must be"):
+        with pytest.raises(Invalid, match="more than 18 digits"):
             await liar.leave_encrypted(work=1 << 63)
         await honest.leave_encrypted(work=WORK)
         await liar.leave_encrypted(work=WORK - 1)

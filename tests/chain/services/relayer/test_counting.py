@@ -117,6 +117,8 @@ async def test_upload_cannot_be_altered_replayed_or_downgraded(prepared):
         ):
             with pytest.raises(Invalid, match="did not sign"):
                 await send(upload, **changes)
+        with pytest.raises(Invalid, match="uint64 is out of range"):
+            await send(encrypted, work=-1)
         await entrant.leave_encrypted(work=7, is_private=True)
         await send(encrypted)
         unsigned_choice = ChoiceRequest(entrant.address, Choice((entrant.commitment,), 1), bytes(65))

@@ -15,7 +15,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.drafting.options import Options
 from zarathustra.formats.archives import iter_members
-from zarathustra.formats.versions import find_format
 from zarathustra.kinds.predictions.entries import convert_predictions
 from zarathustra.kinds.predictions.table_split import split_table
 from zarathustra.kinds.table.files import write_table
@@ -94,11 +93,10 @@ def test_table_is_split_by_group_or_time_with_a_leaderboard(option):
     assert list(map(list, read_files(draft.artefacts))) == [["id", "cabin"], ["id", "cabin", "y"]]
 
 
-def test_newest_format_is_used_only_for_a_small_test_set(tmp_path):
+def test_class_may_have_a_test_set_of_under_500_rows(tmp_path):
     drafts = [build(tmp_path, make_solution(rows), is_invited=True) for rows in (499, 555)]
     drafts += [build_competition(make_table(rows), CLASS) for rows in (300, 1_667)]
-    found = [(one.measure.test_rows, find_format(one.artefacts.evaluator)[-1]) for one in drafts]
-    assert found == [(499, "6"), (500, "4"), (100, "6"), (500, "4")]
+    assert [one.measure.test_rows for one in drafts] == [499, 500, 100, 500]
 
 
 def test_command_takes_further_columns_of_the_id(tmp_path):

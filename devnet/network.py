@@ -54,7 +54,7 @@ from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_reco
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import FLOAT32_LARGE, LARGE
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.settings import PREFIX, list_variables
 from zarathustra.sandbox.support import has_landlock
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFile, save_network
@@ -76,7 +76,6 @@ SETTINGS: Mapping[str, type[object]] = {
     "signer": SignerSettings,
     "aggregator": AggregatorSettings,
     "portal": PortalSettings,
-    "dropbox": GatewaySettings,
     "gateway": GatewaySettings,
     "relayer": RelayerSettings,
 }
@@ -287,7 +286,7 @@ def start_broker(broker: KafkaBroker, stack: AsyncExitStack) -> asyncio.Task[Non
 def _build_network_file(rpc_url: str, sites: Sequence[Site], record: DeploymentRecord) -> NetworkFile:
     """Build the network file, which tells clients how to connect. They find several sites' gateways on chain."""
     file = NetworkFile(
-        (rpc_url,), "", record, engines=(*PROCESSOR_ENGINES, FLOAT32_LARGE, LARGE), formats=OPT_IN_FORMATS
+        (rpc_url,), "", record, engines=(*PROCESSOR_ENGINES, FLOAT32_LARGE, LARGE), formats=KNOWN_FORMATS
     )
     return file if len(sites) > 1 else replace(file, ipfs_api_url=sites[0].store_url, upload_url=sites[0].gateway_url)
 
@@ -409,6 +408,7 @@ class SpecBuilder:
             PUBLIC_GATEWAY_URLS=network.ipfs_api_url or ",".join(site.gateway_url for site in self._devnet.sites),
             PUBLIC_UPLOAD_URL=self._devnet.drop_box_url,
             PUBLIC_RELAYER_URLS=",".join(network.relayers),
+            PUBLIC_ENGINES=",".join(network.engines),
             PUBLIC_FORMATS=",".join(network.formats),
             PUBLIC_TOKENS=",".join(f"{symbol}=0x{address.hex()}" for symbol, address in network.tokens.items()),
         )

@@ -25,7 +25,7 @@ from devnet.token import USDC, DevelopmentToken, DevelopmentUsdc
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.tokens import TokenContract
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.network.config import load_network_file, save_network
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.system.atomic_files import PRIVATE, replace_file
@@ -130,8 +130,8 @@ async def _resume(stack: AsyncExitStack, directory: Path, layout: dict[str, Any]
     await supervisor.wait_until_ready([one.spec.name for one in supervisor.processes], timeout_s=READY_SECONDS)
     rpc = await stack.enter_async_context(HttpRpc([chain.url]))
     file, token = load_network_file(directory / "network.json"), parse_address(layout["token"])
-    if not {*OPT_IN_FORMATS} <= {*file.formats}:  # all of its operators now run this release
-        file = replace(file, formats=OPT_IN_FORMATS)
+    if not {*KNOWN_FORMATS} <= {*file.formats}:  # all of its operators now run this release
+        file = replace(file, formats=KNOWN_FORMATS)
         save_network(file, directory / "network.json")
     holder = await create_faucet(chain, rpc, TOKEN_HOLDER)
     return Devnet(

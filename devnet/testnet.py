@@ -44,7 +44,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SetVersion
 from zarathustra.formats.architecture import EXACT, FLOAT32
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.opt_in import add_standard_formats
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.administration.new_market import has_market_since
 from zarathustra.sdk.administration.private_network import PRESET
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
@@ -84,7 +85,7 @@ class Parts:
     gateway_urls: Sequence[str] = ()
     relayer_url: str = ""
     engines: tuple[str, ...] = ()
-    formats: tuple[str, ...] = OPT_IN_FORMATS
+    formats: tuple[str, ...] = KNOWN_FORMATS
     market: str = ""
 
     @property
@@ -105,7 +106,7 @@ def main() -> int:
     parser.add_argument("--release", help="also store the files in this cluster, for the named Helm release")
     parser.add_argument("--network-config", default="network", help="that release's ConfigMap for the network files")
     parser.add_argument("--engines", type=_split_names, default=(), help="the operators' engines, comma-separated")
-    parser.add_argument("--formats", type=_split_names, default=OPT_IN_FORMATS, help="their FORMATS; by default, all")
+    parser.add_argument("--formats", type=_split_names, default=KNOWN_FORMATS, help="their FORMATS; by default, all")
     parser.add_argument("--add-market", default="", metavar=NEWEST.name, help="give an older network this market")
     arguments = parser.parse_args()
     first, *others = arguments.bootstrap_servers
@@ -198,7 +199,7 @@ async def update_network_files(parts: Parts, directory: Path, cluster: Cluster |
         previous,
         record=load_record(directory / DEPLOYMENT),
         engines=parts.engines or previous.engines,
-        formats=parts.formats,
+        formats=add_standard_formats(parts.formats),
         upload_url=parts.upload_url,
         relayers=(parts.relayer_url,) if parts.relayer_url else (),
     )

@@ -41,7 +41,6 @@ body:
         - validator
         - aggregator
         - notifier
-        - dropbox
         - content store
         - SDK
         - command line

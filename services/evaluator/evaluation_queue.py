@@ -75,7 +75,6 @@ class EvaluationQueue:
     ) -> None:
         """Create the queue. `evaluate` is called at once for each new evaluation, and must schedule the workers."""
         self._evaluate = evaluate
-        self.workers = workers
         self._own_slots = max_waiting + workers
         self._count_peers = count_peers
         # Bounds memory: with the largest models, only one request can wait in addition to those that run.

@@ -10,7 +10,7 @@ from services.evaluator.evaluation_queue import EvaluationQueue, Forward
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.web.body import find_status, iter_body
 from zarathustra.wire.evaluator import (
     CACHEABLE_FIELDS,
@@ -19,7 +19,6 @@ from zarathustra.wire.evaluator import (
     FORMATS_HEADER,
     PRIORITY_HEADER,
     SLOTS_HEADER,
-    WORKERS_HEADER,
     Priority,
 )
 
@@ -59,8 +58,8 @@ def build_evaluate_handler(
             return web.Response(body=await queue.answer(body, priority, forward=forward, omitted=omitted))
 
         response = await respond(request, answer())
-        response.headers.update({WORKERS_HEADER: str(queue.workers), SLOTS_HEADER: str(queue.slots)})
-        response.headers[FORMATS_HEADER] = ",".join(OPT_IN_FORMATS)
+        response.headers[SLOTS_HEADER] = str(queue.slots)
+        response.headers[FORMATS_HEADER] = ",".join(KNOWN_FORMATS)
         return response
 
     return on_evaluate

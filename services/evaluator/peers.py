@@ -79,7 +79,7 @@ class Peers:
             response = await self._http.request(
                 "GET", f"{url}/replica", max_bytes=MAX_POLL_BYTES, seconds=SILENCE_SECONDS
             )
-            if response.is_success:  # earlier releases answer 404
+            if response.is_success:
                 return Replica(**json.loads(response.body))
         return None
 

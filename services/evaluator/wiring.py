@@ -18,15 +18,9 @@ from services.evaluator.lending import Lender, Replica
 from services.evaluator.peers import Peers
 from services.evaluator.settings import Settings
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import (
-    FLOAT32,
-    OPEN_FORMAT,
-)
 from zarathustra.formats.engines import ENGINE_SPECS
-from zarathustra.formats.opt_in import list_opt_ins
-from zarathustra.formats.versions import EARLY_FORMATS
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.runtime.http import build_app
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
@@ -131,12 +125,8 @@ def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evalu
     queued.set_function(lambda: scorers.queued_rounds)
 
     async def run(request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
-        if unknown := set(list_opt_ins(request.architecture, request.evaluator)).difference(request.formats):
-            if not unknown.issubset(EARLY_FORMATS):
-                raise Retry(Reason.BAD_FORMAT, f"the calling service lacks {', '.join(sorted(unknown))}: upgrade it")
-            # The caller runs an earlier release, and gets the result that release would give: see `evaluator.proto`.
-            refusal = Reason.BAD_ARGUMENT if FLOAT32 in unknown and OPEN_FORMAT not in unknown else Reason.BAD_FORMAT
-            return EvaluateResult(Code.EVALUATOR_FAILED, refusal, (), ())
+        if unknown := set(list_used_formats(request.architecture, request.evaluator)).difference(request.formats):
+            raise Retry(Reason.BAD_FORMAT, f"the calling service lacks {', '.join(sorted(unknown))}: upgrade it")
         async with scorers.score_together(build_jobs(request), get_priority) as scoring, peers.spread(request, scoring):
             result = await evaluate(partial(score_or_abstain, scoring), request, "")
         result = replace(result, engine=f"{scoring.engine}; {describe_platform()}")

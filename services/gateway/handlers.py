@@ -33,7 +33,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.gateways.uploads import FORMATS_PATH
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.rate_limits.per_client import RateLimiter, is_proxy, name_client
@@ -141,7 +141,7 @@ class UploadHandlers:
 
     async def on_formats(self, _request: web.Request) -> web.Response:
         """Tell a host, before it pays, whether this release could accept its test set after the deadline."""
-        return web.json_response({"formats": OPT_IN_FORMATS})
+        return web.json_response({"formats": KNOWN_FORMATS})
 
     async def on_project(self, request: web.Request) -> web.Response:
         """Tell a client, before it pays a bond, whether an upload would be accepted and what the size limit is."""

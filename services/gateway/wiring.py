@@ -13,6 +13,7 @@ from services.gateway.files.public import PublicFiles
 from services.gateway.files.uploads import FileUploads
 from services.gateway.files.wiring import open_replicator
 from services.gateway.handlers import OwnStore, Quotas, UploadHandlers, build_middleware
+from services.gateway.pinning import Pinner
 from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
 from services.gateway.waking import build_waking_middleware
@@ -25,7 +26,6 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.recent_blocks import RecentBlocks
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
-from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop

@@ -9,7 +9,7 @@ from zarathustra.operator.service import TaskServiceSettings
 from zarathustra.operator.wiring import GasSettings
 from zarathustra.runtime.settings import Secret, setting
 
-_FORMAT = re.compile(f"{EXACT}|{FLOAT32}|[a-z]+/[0-9]+")  # accepts newer formats, to survive a rollback
+_FORMAT = re.compile(f"{EXACT}|{FLOAT32}|[a-z]+/[0-9]+")  # also newer formats, to survive a rollback
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,9 +27,8 @@ class Settings(GasSettings, TaskServiceSettings):
         default=(),
     )
     formats: tuple[str, ...] = setting(
-        "new formats and engines to propose scores for, once all operators have upgraded: those in the network file, "
-        "such as `evaluator/3,evaluator/4,float32,architecture/2`; `float32` includes `float32-large`; on contracts "
-        "of 0.1.0, also `exact`",
+        "new formats to propose scores for, once all operators have upgraded: those in the network file; the formats "
+        "up to `evaluator/11` and `architecture/5` are always on",
         default=(),
     )
     sweep_seconds: float = setting("interval at which the RPC node is polled for open tasks", default=30.0)
@@ -46,4 +45,4 @@ class Settings(GasSettings, TaskServiceSettings):
         has_half = self.keeper_key_file is not None and self.keeper_key_password is None
         problems = ["KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD"] if has_half else []
         wrong = [name for name in self.formats if not _FORMAT.fullmatch(name)]
-        return problems + [f"FORMATS has {name!r}, not a format such as evaluator/2 or float32" for name in wrong]
+        return problems + [f"FORMATS has {name!r}, not a format such as evaluator/12" for name in wrong]

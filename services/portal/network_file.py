@@ -8,8 +8,8 @@ from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.core.config_files import decode_text
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.opt_in import add_standard_formats
 from zarathustra.runtime.network_file import (
-    PROCESSOR_ENGINES,
     NetworkFile,
     dump_network,
     may_hold_secret,
@@ -40,8 +40,8 @@ def build_network_file(settings: Settings, record: DeploymentRecord) -> bytes | 
         ipfs_api_url="",
         record=record,
         ipfs_gateway_urls=settings.public_gateway_urls,
-        engines=PROCESSOR_ENGINES,
-        formats=settings.public_formats,
+        engines=settings.public_engines,
+        formats=add_standard_formats(settings.public_formats),
         upload_url=settings.public_upload_url or "",
         tokens=settings.tokens,
         relayers=settings.public_relayer_urls,

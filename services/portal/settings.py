@@ -8,6 +8,7 @@ from pathlib import Path
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.formatting.amounts import is_token_symbol
 from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.formats.engines import CPU, EXACT, FLOAT32
 from zarathustra.gateways.settings import InternalGatewaySettings
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.denylist import DenylistSettings
@@ -48,7 +49,12 @@ class Settings(InternalGatewaySettings, DenylistSettings, BusSettings):
         "internal URLs of the same relayers, or of the first ones in `NETWORK_FILE`; default: the public ones",
         default=(),
     )
-    public_formats: tuple[str, ...] = setting("formats that operators have enabled, for the network file", default=())
+    # The default has `cpu`, because operators who join a network without it could not score its projects on `cpu`.
+    public_engines: tuple[str, ...] = setting(
+        "engines that operators run, for the network file; leave out `cpu` only if no project uses it",
+        default=(FLOAT32, EXACT, CPU),
+    )
+    public_formats: tuple[str, ...] = setting("newly enabled formats, for the network file", default=())
     public_tokens: tuple[str, ...] = setting(
         "ERC-20 tokens for the network file, such as `USDC=0x…`; no other token is shown with their symbols", default=()
     )

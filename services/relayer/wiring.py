@@ -33,7 +33,7 @@ from zarathustra.core.types import ProjectId, Wei
 from zarathustra.gateways.downloads import GatewayFetcher
 from zarathustra.gateways.pool import GatewayPool, open_pool
 from zarathustra.gateways.project_uploads import ProjectUploads
-from zarathustra.legacy.upload_service.client import UploadService
+from zarathustra.gateways.upload_service import UploadService
 from zarathustra.operator.assessment import Evaluate
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.runtime.lifecycle import Runtime, serve

@@ -28,8 +28,8 @@ class ProofChecker:
     """Checks other operators' proofs that they ran an evaluation themselves, and counts the outcomes in a metric.
 
     The outcomes are `valid`, `wrong`, `missing` and `optional`. Only an operator's first vote on a proposal is checked.
-    Older software releases send no proofs. An absent proof therefore counts as `missing` only if the vote approves a
-    task that those releases cannot evaluate, and otherwise as `optional`.
+    An absent proof counts as `missing` if the vote approves, and otherwise as `optional`, because an operator may
+    reject a proposal without evaluating it.
     """
 
     def __init__(self, metrics: Metrics) -> None:
@@ -75,7 +75,7 @@ class ProofChecker:
         if claim.proof:
             result = "valid" if claim.proof == self.get_proof(operator, evaluation_hash) else "wrong"
         else:
-            result = "missing" if claim.approved and self._results[evaluation_hash].is_opt_in else "optional"
+            result = "missing" if claim.approved else "optional"
         self._checked.labels(operator=operator.hex(), result=result).inc()
         if result in ("wrong", "missing"):
             self._log.warning("Evaluation not proven", operator=operator, evaluation_hash=evaluation_hash, proof=result)

@@ -29,7 +29,7 @@ async def serve_drop_box(
     owners: tuple[Address, ...] = (),
 ) -> AsyncIterator[tuple[str, Runtime]]:
     """Serve the production handlers. Yields the URL and the runtime, which holds the metrics."""
-    runtime = Runtime("dropbox")
+    runtime = Runtime("gateway")
     market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
     box = UploadHandlers(market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=owners)
     middlewares = [build_middleware(runtime.metrics)]

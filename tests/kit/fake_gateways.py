@@ -11,12 +11,14 @@ from typing import Any
 from yarl import URL
 
 from tests.kit.chain.deployment import DOMAIN
-from zarathustra.core.limits import MAX_TEST_SET_BYTES
 from zarathustra.core.types import OperatorId, Wei
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.gateways.client import STALL_SECONDS, GatewayClient
 from zarathustra.gateways.directory import Directory, Peer
 from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
 from zarathustra.gateways.pool import GatewayPool
+from zarathustra.runtime.uploads.manifest import BLOCKS_SUFFIX, UPLOADS_PATH
+from zarathustra.runtime.uploads.sender import CONTENT_TOO_LARGE
 from zarathustra.store.unixfs import build_file, compute_cid
 from zarathustra.system.http_client import HttpClient, HttpError
 
@@ -29,9 +31,10 @@ class FakeGateway:
     stake: int = 1
     fault: str = ""
     is_public: bool = True  # whether the chain names its files
-    formats: Sequence[str] | None = None  # it lists none, like a gateway of 0.9.0
+    formats: Sequence[str] = KNOWN_FORMATS
     bytes_per_second: float = float("inf")
     files: dict[str, bytes] = field(default_factory=dict)
+    blocks: dict[int, bytes] = field(default_factory=dict)  # of the upload that is under way
     posts: list[Mapping[str, str]] = field(default_factory=list)  # the query of each upload that reached it
 
     @property
@@ -49,10 +52,10 @@ class FakeGateway:
         if path.startswith("/ipfs/"):
             return (200, b"forged") if self.fault == "forging" else self._find_block(name)
         if name == "formats":
-            return (404, {"reason": "not_found"}) if self.formats is None else (200, {"formats": self.formats})
-        if name in {"blocks", "probe"}:  # like a gateway of 0.4.0, it takes only whole files
-            return (413, b"<html>") if self.fault == "limited" else (404, {"reason": "not_found"})
-        if path.startswith("/v1/files/"):
+            return 200, {"formats": self.formats}
+        if path.startswith(UPLOADS_PATH):
+            return self._take_block(name, body or b"")
+        if path.startswith("/v1/files/") and body is None:
             found = self.files.get(name)
             return (
                 (404, {"reason": "not_found"})
@@ -62,10 +65,23 @@ class FakeGateway:
         if self.fault in {"store_full", "wrong_phase", "too_many_requests"}:
             return 503, {"reason": self.fault}
         if body is None:
-            return 200, {} if self.formats is None else {"max_test_set_bytes": MAX_TEST_SET_BYTES}
+            return 200, {}
+        if path.endswith(BLOCKS_SUFFIX):
+            if not self.blocks:
+                count = len(body[8:]) // 32
+                return 202, {"upload": "0" * 64, "missing": list(range(count))}
+            body = b"".join(block for _, block in sorted(self.blocks.items()))
+            self.blocks.clear()
         self.posts.append(query)
         cid = compute_cid(body) if self.fault == "discarding" else self.hold(body)
         return 201, {"cid": "bafkqaaa" if self.fault == "forging" else cid}
+
+    def _take_block(self, name: str, block: bytes) -> tuple[int, object]:
+        if self.fault == "limited":
+            return CONTENT_TOO_LARGE, b"<html>"
+        if name != "probe":
+            self.blocks[int(name)] = block
+        return 200, {}
 
     def _find_block(self, cid: str) -> tuple[int, object]:
         blocks: dict[str, bytes] = {}

@@ -60,10 +60,10 @@ def test_invariants_hold(stage: Stage, script: Script, outcomes: tuple[Outcome, 
 
 
 @pytest.mark.slow
-def test_true_claim_survives_an_outage_in_a_partly_upgraded_network(stage: Stage) -> None:
+def test_true_claim_survives_an_outage_although_one_operator_gives_up_early(stage: Stage) -> None:
     script = replace(OLD_MODEL_IS_LATE, cheats=(Cheat.WITHHELD,), outages=(CALM,) * 4 + (NO_UPLOADS,))
 
-    result = play(stage, script, lambda net: net.outdated.add(1))
+    result = play(stage, script, lambda net: net.impatient.add(1))
 
     assert not result.breaches, describe_failure(result)
     assert result.outcomes == (BASELINE, Outcome.UNAVAILABLE, WON)
@@ -72,7 +72,7 @@ def test_true_claim_survives_an_outage_in_a_partly_upgraded_network(stage: Stage
 @pytest.mark.slow
 @pytest.mark.parametrize("script", [MODEL_IS_LATE, OLD_MODEL_IS_LATE], ids=["with a check", "as in 0.3.0"])
 def test_simulator_detects_the_unpaid_claim_if_operators_give_up_early(stage: Stage, script: Script) -> None:
-    result = play(stage, script, lambda net: net.outdated.update((1, 2, 3)))
+    result = play(stage, script, lambda net: net.impatient.update((1, 2, 3)))
 
     assert any("the true best claim is not paid" in breach for breach in result.breaches), result.breaches
     assert Outcome.UNAVAILABLE in result.outcomes

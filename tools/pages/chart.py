@@ -7,7 +7,7 @@ from typing import get_type_hints
 from tools.pages.settings import KINDS, SERVICES
 from zarathustra.system.private_authority import AUTHORITY_VARIABLE
 
-# The settings of `dropbox`, the gateway's former name. With OPERATORS, its public port would become the private one.
+# The settings of `dropbox`, a gateway for uploads only. With OPERATORS, its public port would be the private one.
 UPLOAD_SERVICE = (
     *("ETH_RPC_URLS", "DEPLOYMENT_FILE", "IPFS_API_URL", "OWNERS", "HTTP_LISTEN", "REQUESTS_PER_MINUTE"),
     *("ADDRESS_BYTES", "PROJECT_BYTES", "CLIENT_ADDRESS_HEADER", "LOG_LEVEL"),

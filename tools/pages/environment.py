@@ -5,7 +5,7 @@ from typing import Any
 
 import yaml
 
-from tools.pages.settings import OBSOLETE, SERVICES, describe_default
+from tools.pages.settings import SERVICES, describe_default
 from zarathustra.runtime.settings import MEANING
 
 OPERATOR = ("evaluator", "performer", "validator", "aggregator", "gateway")
@@ -42,7 +42,7 @@ def build_environment(compose: str) -> str:
         is_set = {name for name, text in services[service]["environment"].items() if not text.startswith("${")}
         for field in dataclasses.fields(SERVICES[service]):
             name = field.name.upper()
-            if is_set.isdisjoint({name, f"{name}_FILE"}) and not field.metadata[MEANING].startswith(OBSOLETE):
+            if is_set.isdisjoint({name, f"{name}_FILE"}):
                 fields.setdefault(name, field)
     del fields["ALLOW_NO_LANDLOCK"]  # Compose does not pass it on: operators keep both layers
     required = [name for name, field in fields.items() if _is_required(field)]

@@ -553,12 +553,12 @@ def build_network() -> Schema:
                 "minItems": 1,
                 "items": {"type": "string", "minLength": 1},
                 "default": list(network.DEFAULT_ENGINES),
-                "description": "the engines that the operators run; projects for other engines are not evaluated",
+                "description": "the engines that the operators are equipped for; all run `float32` and `exact`",
             },
             "formats": {
                 "type": "array",
                 "items": {"type": "string", "minLength": 1},
-                "description": "the new formats that the operators have enabled, such as `evaluator/4`",
+                "description": "the formats that the operators have enabled; the standard ones need no listing",
             },
             "upload_url": url | {"description": "a shared upload service, for operators without a gateway"},
             "tokens": {

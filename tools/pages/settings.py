@@ -23,7 +23,6 @@ from zarathustra.core.types import Address
 from zarathustra.runtime.lifecycle import EXIT_BAD_SETTING, EXIT_FAILED, SETTING_REASONS
 from zarathustra.runtime.settings import MEANING, PREFIX, Secret
 
-OBSOLETE = ("deprecated:", "unused:")  # how the description of a setting starts if no page lists it
 SERVICES: Mapping[str, Any] = {
     "indexer": IndexerSettings,
     "performer": PerformerSettings,
@@ -68,13 +67,11 @@ def build_settings() -> str:
 
 
 def list_settings(service: str) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, default or type, and description of each of a service's current settings, in field order."""
+    """Yield the name, default or type, and description of each of a service's settings, in field order."""
     settings_class = SERVICES[service]
     hints = get_type_hints(settings_class)
     for field in dataclasses.fields(settings_class):
-        meaning = _get_meaning(service, field)
-        if not meaning.startswith(OBSOLETE):
-            yield quote(field.name.upper()), _describe_value(field, KINDS[hints[field.name]]), meaning
+        yield quote(field.name.upper()), _describe_value(field, KINDS[hints[field.name]]), _get_meaning(service, field)
 
 
 def _build_rules() -> list[str]:

@@ -21,7 +21,6 @@ FOLDER: Final = _PACKAGE / "network" if (_PACKAGE / "network").is_dir() else _PA
 SERVICES: Final = (
     "aggregator",
     "chain",
-    "dropbox",
     "evaluator",
     "gateway",
     "indexer",
@@ -42,7 +41,7 @@ def run(service: str, arguments: Sequence[str]) -> None:
     """Run one of an operator's services. Its settings come from environment variables.
 
     SERVICE is aggregator, chain, evaluator, gateway, indexer, notifier, performer, portal, relayer, signer, store or
-    validator. dropbox is the gateway's former name. portal.rebuild makes the portal rebuild its database.
+    validator. portal.rebuild makes the portal rebuild its database.
     """
     if sys.platform == "win32":
         raise Invalid(Reason.BAD_SETTING, "the services do not run on Windows; use Linux")

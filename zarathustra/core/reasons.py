@@ -213,7 +213,7 @@ class Reason(Enum):
     NOT_ENABLED = _task(
         "not_enabled",
         "format not enabled",
-        "The project needs a format or engine that operators of earlier releases reject. This performer skips its "
+        "The project needs a format that operators of the previous release cannot score. This performer skips its "
         "attempts until FORMATS lists it.",
     )
     STILL_RUNNING = _task(

@@ -52,7 +52,7 @@ from zarathustra.formats.metadata import ADAPTER_CONFIG
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.module_state import COUNTER
 from zarathustra.formats.open_architecture import AnyArchitecture
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.starter_kit.install_source import build_install_hint
@@ -184,7 +184,7 @@ def _read_adapter_config(read_part: ReadPart) -> bytes:
 
 def read_base(path: Path, architecture: bytes) -> bytes:
     """Read an architecture's base model. That of an `architecture/4` is no checkpoint, so it is never converted."""
-    if ARCHITECTURE_4 in list_opt_ins(architecture, b""):
+    if ARCHITECTURE_4 in list_used_formats(architecture):
         return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     return encode_model(path)
 

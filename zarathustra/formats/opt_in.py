@@ -14,13 +14,32 @@ from zarathustra.formats.architecture import FLOAT32, MODULE_FORMATS, OPEN_FORMA
 from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.formats.versions import FORMATS_OF_0_9, OPT_IN_FORMATS, find_later_format, find_opt_in_format
+from zarathustra.formats.versions import (
+    FORMATS_OF_0_9,
+    KNOWN_FORMATS,
+    STANDARD_FORMATS,
+    find_later_format,
+    find_opt_in_format,
+)
 
 _VERSION: Final = re.compile("[1-9][0-9]{0,3}")
 
 
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
-    """Return the formats and engines that an operator must enable in its FORMATS setting to score these files.
+    """Return the formats that an operator must enable in its FORMATS setting to score these files."""
+    return list_used_formats(architecture, evaluator)
+
+
+def add_standard_formats(enabled: Iterable[str]) -> tuple[str, ...]:
+    """Return the list to write into a network file or FORMATS: the standard formats, and then the `enabled` ones.
+
+    This release ignores the standard names, but the previous one uses only the formats that are listed.
+    """
+    return tuple(dict.fromkeys((*STANDARD_FORMATS, *enabled)))
+
+
+def list_used_formats(architecture: bytes, evaluator: bytes = b"") -> list[str]:
+    """Return the formats that a service must know to score these files, apart from each kind's first version.
 
     The engine `float32-large` is reported as `float32`, `architecture/3` needs `architecture/2` as well, and
     `architecture/5` needs `architecture/4`.
@@ -64,7 +83,7 @@ def _find_later_json_format(raw: bytes, kind: str) -> str:
     with suppress(Invalid):
         name = str(parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES).get("format"))
         declared_kind, _, version = name.partition("/")
-        is_known = version == "1" or name in OPT_IN_FORMATS
+        is_known = version == "1" or name in KNOWN_FORMATS
         if declared_kind == kind and _VERSION.fullmatch(version) and not is_known:
             return name
     return ""
@@ -72,9 +91,9 @@ def _find_later_json_format(raw: bytes, kind: str) -> str:
 
 def list_open_formats(architecture: bytes) -> list[str]:
     """Return the open formats that a network must list for an architecture, oldest first. A fixed one needs none."""
-    return [name for name in list_opt_ins(architecture, b"") if name in OPEN_FORMATS]
+    return [name for name in list_used_formats(architecture) if name in OPEN_FORMATS]
 
 
 def list_module_formats(architecture: bytes) -> list[str]:
     """Return the formats that a network must list for a converted torch module, oldest first."""
-    return [name for name in list_opt_ins(architecture, b"") if name in MODULE_FORMATS]
+    return [name for name in list_used_formats(architecture) if name in MODULE_FORMATS]

@@ -18,7 +18,7 @@ SLOWEST_BYTES_PER_SECOND: Final = 4_096  # if this is fast enough, the link is n
 
 
 class Fallback(Protocol):
-    """The destination for operators without a gateway; see `legacy.upload_service`."""
+    """The destination for operators without a gateway; see `upload_service`."""
 
     async def probe(self, length: int, *, is_metered: bool) -> None: ...
 

@@ -41,7 +41,7 @@ FILES_PATH: Final = "/v1/files"
 FORMATS_PATH: Final = "/v1/formats"
 FORMATS_SECONDS: Final = 10.0
 ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
-BYTES_PER_SECOND: Final = 1 << 18  # the speed that estimates assume; servers of 0.4.0 abort slower uploads
+BYTES_PER_SECOND: Final = 1 << 18  # the speed that estimates assume
 FREE_BYTES: Final = 16_384  # no proxy refuses a body of this size
 LAG_ATTEMPTS: Final = 10
 LAG_SECONDS: Final = 3.0
@@ -82,14 +82,12 @@ class GatewayUploader:
         They must also be able to receive a file of `later_bytes`, such as the test set.
         """
         query = {"competition": "1"} if is_competition else {}
-        if is_large := later_bytes > MAX_DATA_BYTES:
+        if later_bytes > MAX_DATA_BYTES:
             query["test_set_bytes"] = str(later_bytes)
         uploads = [Upload(file, compute_cid(file), query=query) for file in files]
 
         async def send(peer: Peer) -> None:
-            answer = await self._ask(peer, FILES_PATH, {"bytes": str(sum(map(len, files))), **query})
-            if is_large and "max_test_set_bytes" not in answer:  # up to 0.9.0, a gateway ignores the size
-                raise _refusal(peer, Reason.OVERSIZE.code)
+            await self._ask(peer, FILES_PATH, {"bytes": str(sum(map(len, files))), **query})
             await self._probe_proxy(peer, later_bytes)
             for upload in uploads:
                 await self._send(peer, upload)
@@ -270,7 +268,7 @@ def parse_answer(response: Response) -> dict[str, Any] | None:
 
 
 def parse_formats(response: Response) -> list[object] | None:
-    """Return the formats that a server lists, which are none up to 0.9.0, or None if it has failed."""
+    """Return the formats that a server lists, or None if it has failed. One that lacks the route lists none."""
     if response.status in NO_ROUTE:
         return []
     formats = (parse_answer(response) or {}).get("formats")

@@ -27,14 +27,14 @@ from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_c
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_any_architecture
-from zarathustra.formats.opt_in import list_opt_ins, require_known_format
+from zarathustra.formats.opt_in import require_known_format
 from zarathustra.formats.parameters import (
     compute_max_base_bytes,
     compute_max_parameters_bytes,
     compute_max_test_set_bytes,
 )
 from zarathustra.formats.report import conclude, unavailable_result
-from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
+from zarathustra.formats.versions import JSON_FORMATS, KNOWN_FORMATS, find_format
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.file_cache import FileCache
 from zarathustra.operator.priority import get_priority
@@ -63,7 +63,6 @@ class Assessment:
     - `named_cids` are the base model and data set that the artefacts refer to.
     - `is_reproducible` means that every honest machine gets this result: a JSON evaluator on a bit-exact engine.
     - `losses_digest` is the secret behind evaluation proofs. It is empty unless the result is exact and VALID.
-    - `is_opt_in` means that the task uses a format or engine that releases before 0.3.0 cannot evaluate.
     - `max_bytes` has the size limit that applied to each weights file, base model and data set.
     """
 
@@ -73,7 +72,6 @@ class Assessment:
     named_cids: tuple[Cid, ...] = ()
     is_reproducible: bool = False
     losses_digest: bytes = field(default=b"", repr=False)
-    is_opt_in: bool = False
     max_bytes: Mapping[Cid, int] = field(default_factory=dict, compare=False)
 
 
@@ -179,7 +177,6 @@ class Assessor:
             named_cids=files.named_cids,
             is_reproducible=is_reproducible,
             losses_digest=result.losses_digest if is_reproducible else b"",
-            is_opt_in=files.is_opt_in,
             max_bytes=files.list_limits(task),
         )
 
@@ -203,9 +200,8 @@ class Assessor:
                     raise absence
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
         is_reproducible = has_exact_engine and find_format(evaluator) in JSON_FORMATS
-        is_opt_in = bool(list_opt_ins(architecture, evaluator))
         limits = max_bytes, max_base_bytes, max_data_bytes
-        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible, is_opt_in)
+        return _TaskFiles(base_cid, data_cid, sizes, *limits, is_reproducible)
 
     async def _fetch_architecture_and_evaluator(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -261,7 +257,7 @@ class Assessor:
             rounds=task.input.rounds,
             k=task.k,
             alpha_ppm=task.input.alpha_ppm,
-            formats=OPT_IN_FORMATS,
+            formats=KNOWN_FORMATS,
         )
 
     async def _evaluate_in_turn(
@@ -346,7 +342,6 @@ class _TaskFiles:
     max_base_bytes: int = MAX_DATA_BYTES
     max_data_bytes: int = MAX_DATA_BYTES
     is_reproducible: bool = False
-    is_opt_in: bool = False
 
     @property
     def named_cids(self) -> tuple[Cid, ...]:

@@ -9,8 +9,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.formats.opt_in import list_opt_ins
-from zarathustra.formats.versions import EARLY_FORMATS, OPT_IN_FORMATS
+from zarathustra.formats.opt_in import list_used_formats
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.operator.priority import get_priority
 from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
 from zarathustra.wire.evaluator import (
@@ -20,7 +20,6 @@ from zarathustra.wire.evaluator import (
     MAX_RESULT_BYTES,
     PRIORITY_HEADER,
     SLOTS_HEADER,
-    WORKERS_HEADER,
     EvaluateRequest,
     EvaluateResult,
     decode_result,
@@ -68,7 +67,7 @@ class EvaluatorClient:
         return _read_result(request, await self._send("/evaluate", request))
 
     async def find_cached(self, files: Mapping[str, Cid]) -> Mapping[str, Cid] | None:
-        """Return those of a request's files, by field, that the service has cached. None if it offers no cache."""
+        """Return those of a request's files, by field, that the service has cached. None if the request fails."""
         url = self._base + CACHED_FILES_PATH
         try:
             response = await self._http.request("GET", url, query=files, max_bytes=MAX_RESULT_BYTES)
@@ -80,16 +79,12 @@ class EvaluatorClient:
     async def evaluate_cached(self, request: EvaluateRequest, omitted: Mapping[str, Cid]) -> EvaluateResult:
         """Like `evaluate`, but the service takes the `omitted` fields from its cache, and caches the other files.
 
-        Raises Retry(NOT_FOUND) if the replica that responds lacks one of those files, or is older than 0.9.0.
+        Raises Retry(NOT_FOUND) if the replica that responds lacks one of those files.
         """
-        reply = await self._send(f"{CACHED_EVALUATE_PATH}?{urlencode(omitted)}", request)
-        if reply.status == 404:
-            raise Retry(Reason.NOT_FOUND, "the evaluator service has no cache")
-        return _read_result(request, reply)
+        return _read_result(request, await self._send(f"{CACHED_EVALUATE_PATH}?{urlencode(omitted)}", request))
 
     async def _send(self, path: str, request: EvaluateRequest) -> Reply:
-        # An empty list would mean an earlier release.
-        request = replace(request, formats=request.formats or OPT_IN_FORMATS)
+        request = replace(request, formats=request.formats or KNOWN_FORMATS)
         url, body = self._base + path, encode_request_pieces(request)
         headers = {PRIORITY_HEADER: str(get_priority().value)}
         try:
@@ -98,8 +93,7 @@ class EvaluatorClient:
             if not (isinstance(error.__cause__, HttpError) and error.__cause__.is_dropped):
                 raise
             reply = await post(self._http, url, body, headers=headers)  # another replica may answer
-        workers = _parse_number(reply, WORKERS_HEADER, default=self.workers)  # earlier releases do not report slots
-        self.workers = max(1, _parse_number(reply, SLOTS_HEADER, default=workers))
+        self.workers = max(1, _parse_number(reply, SLOTS_HEADER, default=self.workers))
         return reply
 
     async def probe(self) -> None:
@@ -129,8 +123,9 @@ def _read_result(request: EvaluateRequest, reply: Reply) -> EvaluateResult:
 
 def _require_formats(request: EvaluateRequest, reply: Reply) -> None:
     """Raise Retry(BAD_FORMAT) if the service is too old for a project, because it then blames the owner's files."""
-    known = {*EARLY_FORMATS, *reply.headers.get(FORMATS_HEADER, "").split(",")}
-    if missing := [name for name in list_opt_ins(request.architecture, request.evaluator) if name not in known]:
+    known = reply.headers.get(FORMATS_HEADER, "").split(",")
+    used = list_used_formats(request.architecture, request.evaluator)
+    if missing := [name for name in used if name not in known]:
         raise Retry(Reason.BAD_FORMAT, f"the evaluator service lacks {', '.join(missing)}: upgrade it")
 
 

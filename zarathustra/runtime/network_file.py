@@ -4,9 +4,10 @@ The file comes from a website or an operator, and contains no secret. If its dep
 go through the gateways that operators publish there, and no IPFS address is needed. `ipfs_api_url` is the user's own
 IPFS node, which also stores what the user publishes. `ipfs_gateway_urls` are further sources for downloads.
 
-`engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
-have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
-released test sets. `tokens` gives the addresses of the ERC-20 tokens that users can name by symbol, as in "5000 USDC".
+`engines` says what equipment the operators have. All run `float32` and `exact`, but the large engines need more memory,
+`cpu` needs PyTorch, and `cuda` a GPU. `formats` are the artefact formats that they have enabled; the standard ones need
+no listing. `upload_url` is the operators' upload service, which accepts winning models and released test sets.
+`tokens` gives the addresses of the ERC-20 tokens that users can name by symbol, as in "5000 USDC".
 `relayers` are the URLs of services through which entrants take part in competitions without paying gas or a bond.
 `private` marks a network with its own chain and play money, whose servers may have private addresses and no TLS.
 """
@@ -37,14 +38,13 @@ from zarathustra.core.ssrf import PRIVATE_NETWORKS, IpNetwork
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32
-from zarathustra.formats.engines import list_known_engines
+from zarathustra.formats.versions import STANDARD_FORMATS
 from zarathustra.store.endpoints import is_loopback
 
 IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # without Gateways, at least one is required
 DEVELOPMENT_CHAINS: Final = frozenset({31_337, 1_337})  # the default ids of anvil and `geth --dev`
 DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
-PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # for a new network: all CPU engines of this release
-LEGACY_ENGINES: Final = (EXACT, CPU)  # the default of SDK functions that are older than `float32`
+PROCESSOR_ENGINES: Final = (FLOAT32, EXACT)  # every operator runs these, and a new network lists no others
 _API_KEY: Final = re.compile(r"[\w-]{20,}")  # providers' keys have 21 to 64 characters
 _KEY_IN_HOST: Final = re.compile(r"[0-9a-f]{32}")
 
@@ -66,9 +66,8 @@ class Network:
 
     @property
     def required_formats(self) -> tuple[str, ...]:
-        """The artefact formats and engines that every operator must enable in its FORMATS setting."""
-        engines = (FLOAT32,) if any(not engine.is_legacy for engine in list_known_engines(self.engines)) else ()
-        return tuple(dict.fromkeys((*self.formats, *engines)))
+        """The artefact formats that every operator must enable in its FORMATS setting."""
+        return tuple(name for name in self.formats if name not in (*STANDARD_FORMATS, *ENGINES))
 
     @property
     def is_local(self) -> bool:

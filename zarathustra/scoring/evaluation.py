@@ -19,7 +19,7 @@ from zarathustra.core.promotion import FAILED_ROUND, ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain  # noqa: TID251
-from zarathustra.formats.opt_in import list_opt_ins, require_known_format
+from zarathustra.formats.opt_in import list_used_formats, require_known_format
 from zarathustra.formats.python_evaluator import is_python  # noqa: TID251
 from zarathustra.formats.versions import find_level, has_goal
 from zarathustra.scoring.holdout import validate_baseline
@@ -87,7 +87,7 @@ def build_jobs(request: EvaluateRequest) -> tuple[ScoringJob, ScoringJob]:
         base=request.base,
     )
     is_baseline = request.k == 0 and request.champion == request.challenger
-    skips = not is_baseline and FLOAT32 in list_opt_ins(request.architecture, request.evaluator)
+    skips = not is_baseline and FLOAT32 in list_used_formats(request.architecture)
     return replace(challenger, parameters=request.champion, skips_failed_rounds=skips), challenger
 
 

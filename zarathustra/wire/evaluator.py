@@ -17,11 +17,10 @@ from zarathustra.v1 import evaluator_pb2
 from zarathustra.wire.serialize import serialize
 from zarathustra.wire.varint import decode_varint, encode_varint
 
-WORKERS_HEADER = "X-Workers"  # response header: how many models are scored concurrently
 SLOTS_HEADER = "X-Slots"  # response header: how many requests per priority a client may have open
-FORMATS_HEADER = "X-Formats"  # response header from 0.8.0 on: the opt-in formats that the service knows
+FORMATS_HEADER = "X-Formats"  # response header: the formats that the service knows
 PRIORITY_HEADER = "X-Priority"  # request header: a `Priority`. Kept out of the body, which is the cache key
-CACHED_FILES_PATH = "/cache/files"  # this route and the next exist from 0.9.0 on
+CACHED_FILES_PATH = "/cache/files"
 CACHED_EVALUATE_PATH = "/cache/evaluate"
 CACHEABLE_FIELDS = ("challenger", "champion", "data", "base")  # the last is the most likely to be needed again
 MIN_CACHED_BYTES = 1 << 20  # a smaller file is cheaper to send than to ask about
@@ -58,7 +57,7 @@ class EvaluateRequest:
     alpha_ppm: Ppm
     data: bytes = b""  # the data set that the evaluator names
     base: bytes = b""  # the base model that the architecture names
-    formats: tuple[str, ...] = ()  # the opt-in formats that the caller knows; only the evaluator service reads this
+    formats: tuple[str, ...] = ()  # the formats that the caller knows; only the evaluator service reads this
 
     def __post_init__(self) -> None:
         validate_length("input_hash", self.input_hash, 32)

@@ -5,7 +5,6 @@ import { sleep } from "./chain.js";
 import { CHUNK_BYTES, hashChunks } from "./parameters.js";
 
 const REQUEST_MS = 120_000;
-const WHOLE_BYTES_PER_MS = 2 ** 17 / 1_000; // servers of 0.4.0 abort anything slower
 const OUTAGE_MS = 600_000;
 const BATCH_MS = 4_000; // parallel blocks hide latency, but would all time out on a slow link
 const MAX_PARALLEL = 6;
@@ -13,8 +12,6 @@ const MAX_COPIES = 3; // stops a server from asking for the same blocks forever
 const NO_ROUTE = [404, 405];
 const OUTAGES = [undefined, 429, 502, 503, 504];
 const RATE_LIMIT_DELAYS = [1, 4, 15, 20, 25]; // seconds; together they outlast the window of a minute
-// Relayers up to 0.6.0 send only the text of a refusal. zarathustra/relaying/codes.py lists the codes.
-const findOldCode = (message) => (String(message).includes("the account has signed a later choice") ? "later_choice" : "");
 
 // An error has the response's `status` and the server's `reason` and `code`, if there are any.
 export async function fetchJson(url, options = {}) {
@@ -31,7 +28,7 @@ export async function fetchJson(url, options = {}) {
 
 async function fetchOnce(url, { signal, ...options }) {
   const { host } = new URL(url, location);
-  const timeout = AbortSignal.timeout(Math.ceil(REQUEST_MS + (options.body?.size ?? 0) / WHOLE_BYTES_PER_MS));
+  const timeout = AbortSignal.timeout(REQUEST_MS);
   let response;
   try {
     const either = signal ? AbortSignal.any([signal, timeout]) : timeout;
@@ -43,25 +40,24 @@ async function fetchOnce(url, { signal, ...options }) {
   }
   if (response.ok) return response.json();
   const { status } = response;
-  const { message, detail = `status ${status}`, reason, code = findOldCode(message) } = await response.json().catch(() => ({}));
+  const { message, detail = `status ${status}`, reason, code = "" } = await response.json().catch(() => ({}));
   throw Object.assign(new Error(`${host} refused the request: ${message || detail}`), { reason, code, status });
 }
 
-// Send up to one block of nothing. Return false for a server of 0.4.0, which takes only whole files.
+// Send up to one block of nothing, which the server discards.
 export async function probeBlock(server, bytes, signal) {
   try {
-    return Boolean(await post(`${server}/v1/uploads/probe`, [new Uint8Array(Math.min(bytes, CHUNK_BYTES))], { signal }));
+    await post(`${server}/v1/uploads/probe`, [new Uint8Array(Math.min(bytes, CHUNK_BYTES))], { signal });
   } catch (error) {
-    if (NO_ROUTE.includes(error.status)) return false;
-    throw error;
+    if (!NO_ROUTE.includes(error.status)) throw error;
+    throw new Error(`${new URL(server, location).host} is too old, or its proxy does not forward /v1/uploads. Ask its operator to upgrade it.`);
   }
 }
 
 // Upload a file to a route, and return its response. `onProgress` gets the fraction that has arrived.
 export async function uploadFile(server, path, content, { query = "", headers, signal, onProgress }) {
-  if (content.length <= CHUNK_BYTES || !(await probeBlock(server, 0, signal))) {
-    return post(`${server}${path}${query}`, [content], { headers, signal });
-  }
+  if (content.length <= CHUNK_BYTES) return post(`${server}${path}${query}`, [content], { headers, signal });
+  await probeBlock(server, 0, signal);
   const digests = hashChunks(content);
   const manifest = [numberToBytes(content.length, { size: 8 }), ...digests];
   const announce = () => post(`${server}${path}/blocks${query}`, manifest, { headers, signal });

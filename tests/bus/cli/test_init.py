@@ -22,6 +22,7 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.main import main
 from zarathustra.core.types import Wei
+from zarathustra.formats.versions import STANDARD_FORMATS
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.operators import service_settings
 from zarathustra.signing.ecdsa import compute_address
@@ -101,7 +102,8 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     files = {path.name: path.read_text() for path in (tmp_path / "keys").iterdir()}
     assert [name for name, text in files.items() if "API-KEY" in text] == ["eth-rpc-urls"]
     assert (tmp_path / "keys" / "eth-rpc-urls").stat().st_mode & 0o777 == 0o600
-    assert {"FORMATS='float32'", "ETH_RPC_URLS_FILE='/run/zarathustra/eth-rpc-urls'"} <= {*files["compose.env"].split()}
+    formats = f"FORMATS='{','.join(STANDARD_FORMATS)}'"
+    assert {formats, "ETH_RPC_URLS_FILE='/run/zarathustra/eth-rpc-urls'"} <= {*files["compose.env"].split()}
 
     left = await fetch_balance(owner)
     with monkeypatch.context() as kernel:  # a run that stakes nothing only warns

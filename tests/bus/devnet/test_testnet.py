@@ -30,7 +30,7 @@ async def test_interrupted_and_repeated_run_creates_only_one_network(kafka_boots
         deployment = load_record(tmp_path / "deployment.json").deployment
         network = load_network(tmp_path / "network.json")
         assert (network.deployment, network.upload_url) == (deployment, parts.upload_url)
-        assert {FORMAT, "float32"} <= set(network.required_formats)
+        assert {FORMAT, "float32"} <= set(network.formats)
         sealed = await ChainTaskReader(rpc, deployment).fetch_operator_set(SetVersion(1))
         operators = [one.operator_id for one in sealed.operators]
         assert [*(await GatewaysReader(rpc, deployment).fetch_urls(operators)).values()] == 2 * ["http://gateway:9108"]

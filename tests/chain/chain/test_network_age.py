@@ -11,6 +11,7 @@ from click.testing import CliRunner, Result
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID, Anvil
 from services.gateway.files.catalog import ChainCatalog
+from services.gateway.pinning import Pinner
 from services.performer.competitions import CompetitionWatcher
 from tests.kit.chain.accounts import TERMS, open_account
 from tests.kit.chain.aged_node import AgedRpc
@@ -49,7 +50,6 @@ from zarathustra.chain.nodes.answers import Call
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.main import cli
 from zarathustra.core.types import Address, BlockNumber, ProjectId, SubmissionIndex
-from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.sdk.administration.calls import (
     Administrator,

@@ -18,7 +18,7 @@ from tests.kit.signing.key_folder import PASSWORD, write_key_folder
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.public_chains import SEPOLIA
 from zarathustra.core.types import ZERO_ADDRESS
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.network.config import load_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -68,7 +68,7 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
         assert not re.search(r"block \d+ \d+ gas", again)
         assert "already has a network" in await run(*create, "--yes", status=1)
         network = load_network(website / "public" / "network.json")
-        assert (network.formats, network.engines) == (OPT_IN_FORMATS, ("float32", "exact"))
+        assert (network.formats, network.engines) == (KNOWN_FORMATS, ("float32", "exact"))
         assert (network.tokens, network.relayers) == ({"USDC": SEPOLIA.usdc}, ("https://ml.example.org/relayer",))
         (written,) = re.findall("MAX_BONDS='(.*)'", (website / "relayer.env").read_text())
         for bonds in (written, "USDC=5"):

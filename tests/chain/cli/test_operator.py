@@ -196,12 +196,14 @@ def test_doctor_reports_only_the_missing_services_of_a_sealed_operator(
     save_ecdsa_keystore(keys.signing_file, OPERATOR_KEYS[0].ecdsa, "correct horse", cost=KeystoreCost.DEVELOPMENT)
     save_bls_keystore(keys.voting_file, OPERATOR_KEYS[0].bls, "correct horse", cost=KeystoreCost.DEVELOPMENT)
 
-    save_network(replace(shell.network, engines=("float32",)), Path(os.environ["ZARATHUSTRA_NETWORK"]))
+    save_network(
+        replace(shell.network, formats=("evaluator/2", "evaluator/99")), Path(os.environ["ZARATHUSTRA_NETWORK"])
+    )
     skipped = [word for name in ("kafka", "topics", "store", "evaluator") for word in ("--skip", name)]
     (finding,) = (one for one in shell.run("doctor", "keys", *skipped, status=FAILED) if not one["ok"])
-    assert "FORMATS=float32" in finding["message"]
+    assert "add evaluator/99 to FORMATS" in finding["message"]
 
-    monkeypatch.setenv("FORMATS", "evaluator/2, float32")
+    monkeypatch.setenv("FORMATS", "evaluator/99, float32")
     findings = {one["check"]: one for one in shell.run("doctor", "keys", status=TRY_LATER)}
     wrong = {name: one["reason"] for name, one in findings.items() if not one["ok"]}
     assert wrong == {

@@ -13,7 +13,7 @@ from tests.kit.paths import ROOT
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.administrator.address import parse_server_url
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_FILE
 from zarathustra.sdk.administration.private_chain import admit_account, announce_large_models, bootstrap_network
 from zarathustra.sdk.administration.private_network import PrivateFolder
@@ -100,9 +100,9 @@ async def test_move_and_upgrade_change_only_their_own_parts_of_the_network_file(
     assert load_network_file(folder.network_file) == file
     (folder.path / RELEASE_FILE).unlink()
     plan_upgrade(folder, TEMPLATES).apply()
-    assert load_network_file(folder.network_file) == replace(file, formats=OPT_IN_FORMATS)
+    assert load_network_file(folder.network_file) == replace(file, formats=KNOWN_FORMATS)
     for is_enabled, added in [(True, ("float32-large",)), (True, ("float32-large",)), (False, ())]:
         announce_large_models(folder, is_enabled=is_enabled)
         assert load_network_file(folder.network_file) == replace(
-            file, formats=OPT_IN_FORMATS, engines=file.engines + added
+            file, formats=KNOWN_FORMATS, engines=file.engines + added
         )

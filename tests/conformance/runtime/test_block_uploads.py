@@ -1,9 +1,10 @@
-"""Tests of block uploads over HTTP: bad blocks, later attempts, proxies, and servers of 0.4.0."""
+"""Tests of block uploads over HTTP: bad blocks, later attempts, proxies, and servers that are too old."""
 
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from random import Random
 
 import pytest
@@ -15,7 +16,7 @@ from tests.kit.nginx import serve_nginx
 from tests.kit.uploads import Uplink
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.legacy.upload_service.client import UploadService
+from zarathustra.gateways.upload_service import UploadService
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
@@ -60,9 +61,8 @@ def connect(url: str) -> UploadService:
     return UploadService(url, 1, may_be_local=True)
 
 
-@pytest.mark.parametrize("has_blocks", [True, False], ids=["current", "0.4.0"])
-async def test_clients_upload_to_servers_of_either_release(has_blocks: bool) -> None:
-    async with (server := Server(has_blocks)).open() as url:
+async def test_clients_upload_to_an_upload_service_and_a_relayer() -> None:
+    async with (server := Server()).open() as url:
         await connect(url).put(FILE, CID)
         await RelayerClient(url, DEPLOYMENT, may_be_local=True).put_labels(1, FILE)
     assert server.files == [FILE, FILE]
@@ -114,11 +114,19 @@ async def test_blocks_survive_an_outage_of_the_store() -> None:
     assert (server.files, link.sent < len(FILE) + CHUNK_BYTES) == ([FILE], True)
 
 
-@pytest.mark.parametrize(("has_blocks", "too_low", "enough"), [(True, "100k", "1m"), (False, "1m", "2m")])
-async def test_probe_finds_a_limit_of_nginx_only_if_it_matters(has_blocks: bool, too_low: str, enough: str) -> None:
-    async with Server(has_blocks).open() as direct:
-        async with serve_nginx(direct, directives=f"client_max_body_size {enough};") as url:
+async def test_server_without_block_uploads_is_called_too_old() -> None:
+    async with (server := Server(has_blocks=False)).open() as url:
+        for call in (partial(connect(url).probe, len(FILE)), partial(connect(url).put, FILE, CID)):
+            with pytest.raises(Retry, match="too old") as caught:
+                await call()
+            assert caught.value.reason is Reason.DROP_BOX_FAILED
+    assert server.files == []
+
+
+async def test_probe_finds_a_limit_of_nginx_only_if_it_matters() -> None:
+    async with Server().open() as direct:
+        async with serve_nginx(direct, directives="client_max_body_size 1m;") as url:
             await connect(url).probe(len(FILE))
-        async with serve_nginx(direct, directives=f"client_max_body_size {too_low};") as url:
+        async with serve_nginx(direct, directives="client_max_body_size 100k;") as url:
             with pytest.raises(Retry, match="a proxy in front"):
                 await connect(url).probe(len(FILE))

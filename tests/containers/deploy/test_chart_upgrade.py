@@ -12,7 +12,7 @@ from tests.kit.containers.website import fetch_page
 from tests.kit.helm import CHART
 from tests.kit.line_project import build_artefacts
 from tests.kit.paths import ROOT
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.publishing.owner import publish_project
 
 RELEASE_0_2, RELEASE_0_7, RELEASE_0_9 = "c10bc50", "68ced7b9", "ffc97245"
@@ -47,7 +47,7 @@ async def test_upgrade_from_0_7_with_reused_values_enables_and_announces_new_for
 
         with forward(f"service/{NAME}-portal", 9100, local=9107):
             wait_until_empty(lambda: not fetch_page("/network.json"), deadline_s=120)
-            assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(OPT_IN_FORMATS)
+            assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(KNOWN_FORMATS)
         async with open_account(release.read_network(), "test owner") as owner:
             await publish_project(owner, with_goal, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
         await release.wait_until_settled()
@@ -65,7 +65,7 @@ async def test_upgrade_from_0_9_with_reused_values_keeps_its_disks_and_loses_no_
         await release.pay_during(lambda: run("helm", "upgrade", NAME, CHART, *options))
 
         assert list_disks() == disks
-        wait_until_empty(lambda: set(OPT_IN_FORMATS) - set(release.read_network().formats), deadline_s=300)
+        wait_until_empty(lambda: set(KNOWN_FORMATS) - set(release.read_network().formats), deadline_s=300)
         run("helm", "test", NAME, "--timeout=15m")
         run("helm", "rollback", NAME, "2")  # the current revision, whose hook must accept the deployment file
 

@@ -31,7 +31,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.parametrize("route", [INGRESS, HTTP_
 
 SERVICES = f"{CORE}/services?labelSelector=app.kubernetes.io/instance={RELEASE}"
 VISITOR = str(PODS[-2])
-LARGEST_UPLOAD_MIB = 288  # clients of 0.4.0 upload files whole
+LARGEST_UPLOAD_MIB = 288  # the HTTP API also takes a file in one request
 
 
 @dataclass(frozen=True)

@@ -8,9 +8,7 @@ from tests.kit.helm import TESTNET, HelmError, find, list_pods, render
 from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.core.ssrf import PRIVATE_RANGES
 from zarathustra.formats.engines import ENGINES
-from zarathustra.formats.versions import OPT_IN_FORMATS
-
-FORMATS_0_5 = "evaluator/2,evaluator/3,evaluator/4,evaluator/5,float32,architecture/2,architecture/3"
+from zarathustra.formats.versions import KNOWN_FORMATS
 
 
 @pytest.fixture
@@ -83,8 +81,8 @@ def test_misspelt_engine_is_rejected_with_the_names_of_all_engines(render_with):
 
 @pytest.mark.parametrize(
     ("setting", "expected"),
-    [("", OPT_IN_FORMATS), (f"FORMATS: '{FORMATS_0_5}'", OPT_IN_FORMATS), ("FORMATS: float32", ["float32"])],
-    ids=["default", "reused default", "chosen"],
+    [("", KNOWN_FORMATS), ("FORMATS: float32", ["float32"])],
+    ids=["default", "chosen"],
 )
 def test_network_announces_the_formats_that_it_enables(render_with, setting, expected):
     objects = render_with(f"services: {{performer: {{settings: {{{setting}}}}}}}")

@@ -12,7 +12,7 @@ from devnet.published_ports import PORTAL_URL
 from tests.kit.containers.terminal import fetch_text, follow_steps, wait_until_empty
 from tests.kit.portal.browser import open_tab
 from tests.kit.portal.uploads import DROP, submit_form
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 
 WALLET = "0x" + 20 * "11"
 HOST_STEPS = """
@@ -25,7 +25,7 @@ HOST_STEPS = """
 async def enter_through_the_website(guest: Path, folder: Path) -> None:
     """Publish a competition from the new `folder`, and assert that the upload form accepts a visitor's file."""
     wait_until_empty(lambda: not fetch_page("/network.json"))
-    assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(OPT_IN_FORMATS)
+    assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(KNOWN_FORMATS)
     folder.mkdir()  # noqa: ASYNC240  # nothing else runs
     x, noise = np.random.default_rng().normal(size=(2, 3_000))
     pd.DataFrame({"x": x, "y": x + x**2 + noise}).to_csv(folder / "line.csv", index=False)

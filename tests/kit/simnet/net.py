@@ -146,7 +146,7 @@ class Simnet:
     services: dict[str, Service] = field(default_factory=dict)
     retry_delay_ms: int = 1_000  # delay before a record's first retry
     open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # called when a service starts
-    outdated: set[int] = field(default_factory=set)  # operators that treat competitions as release 0.3.0 does
+    impatient: set[int] = field(default_factory=set)  # operators that give up on a competition's missing file early
     head: BlockNumber = field(default=BlockNumber(0))
     snapshot_block: BlockNumber = field(default=BlockNumber(0))  # the head from which this run started
     own_brokers: dict[int, LateBroker] = field(default_factory=dict)  # by operator; all other services share `broker`

@@ -182,13 +182,13 @@ def _open_rpc(net: Simnet, lifetime: Lifetime) -> Rpc:
 
 def _open_chain(net: Simnet, operator: Operator, settings: OperatorSettings, lifetime: Lifetime) -> OperatorChain:
     chain = build_chain(settings, lifetime.runtime, _open_rpc(net, lifetime), net.deployment)
-    return (
-        replace(chain, reader=_OutdatedReader(chain.rpc, net.deployment)) if operator.number in net.outdated else chain
-    )
+    if operator.number in net.impatient:
+        return replace(chain, reader=_ImpatientReader(chain.rpc, net.deployment))
+    return chain
 
 
-class _OutdatedReader(ChainTaskReader):
-    """Reads every task as an ordinary one, so that an operator gives up on a missing model as early as 0.3.0 does."""
+class _ImpatientReader(ChainTaskReader):
+    """Reads every task as an ordinary one, so that an operator gives up on a missing model too early."""
 
     async def fetch_task(self, task_id: TaskId) -> Task:
         return replace(await super().fetch_task(task_id), is_in_competition=False, kind=TaskKind.OTHER)

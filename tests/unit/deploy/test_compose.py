@@ -14,7 +14,7 @@ import yaml
 from devnet.parts.kafka import JVM_OPTIONS, SERVER_PROPERTIES
 from tests.kit.paths import ROOT
 from tools.pages.settings import SERVICES
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.health import Health
 from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.settings import list_variables
@@ -135,7 +135,7 @@ def test_root_compose_file_runs_the_demo_profile_as_a_separate_project() -> None
 
 
 def test_demo_performers_enable_every_format() -> None:
-    assert set(CONTAINERS["performer-1"]["environment"]["FORMATS"].split(",")) == set(OPT_IN_FORMATS)
+    assert set(CONTAINERS["performer-1"]["environment"]["FORMATS"].split(",")) == set(KNOWN_FORMATS)
 
 
 def test_demo_jobs_import_without_the_java_runtime_that_the_image_lacks() -> None:

@@ -129,8 +129,6 @@ def test_settings_page_lists_each_setting_once_for_its_services() -> None:
     for section in build_settings().split("\n## ")[1:]:
         for service in section.partition("\n")[0].split(", "):
             found[service] += re.findall(r"^- `(\w+)` \(", section, re.MULTILINE)
-    found["portal"] += ["GROUP"]  # docs/older-releases.md has the obsolete ones
-    found["gateway"] += ["COMPETITION_BYTES", "OPEN_BYTES", "TASK_BYTES", "UNPAID_BYTES"]
     fields = {service: [field.name.upper() for field in dataclasses.fields(SERVICES[service])] for service in SERVICES}
     assert {service: sorted(names) for service, names in found.items()} == {
         service: sorted(names) for service, names in fields.items()

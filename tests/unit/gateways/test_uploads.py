@@ -199,17 +199,16 @@ def test_project_is_not_sent_to_gateways_that_could_not_receive_its_test_set() -
     }
 
 
-def test_only_gateways_that_reserve_a_large_test_set_get_its_project() -> None:
-    gateways = [FakeGateway(1, stake=2), FakeGateway(2, formats=["evaluator/9"])]
-    put = GatewayUploader(build_pool(gateways)).put_project([MODEL], is_competition=True, later_bytes=10**8)
-    assert simulate(put).failures == {"oversize": 1}
-    assert [gateway.posts for gateway in gateways] == [[], [{"competition": "1", "test_set_bytes": "100000000"}]]
+def test_gateway_is_told_the_size_of_a_large_test_set() -> None:
+    gateway = FakeGateway(1)
+    simulate(GatewayUploader(build_pool([gateway])).put_project([MODEL], is_competition=True, later_bytes=10**8))
+    assert gateway.posts == [{"competition": "1", "test_set_bytes": "100000000"}]
 
 
 def check_format(name: str, *kinds: str) -> None:
     """Run the check before publishing, on a network whose gateways are "new", "old" or "dead"."""
     gateways = [
-        FakeGateway(number, fault=kind, formats=["evaluator/9"] if kind == "new" else None)
+        FakeGateway(number, fault=kind, formats=["evaluator/9"] if kind == "new" else [])
         for number, kind in enumerate(kinds)
     ]
     reader: Any = SimpleNamespace(gateways=build_pool(gateways), network=SimpleNamespace(upload_url=""))
@@ -217,7 +216,6 @@ def check_format(name: str, *kinds: str) -> None:
 
 
 def test_new_format_is_refused_once_over_a_third_of_the_stake_has_old_gateways() -> None:
-    check_format("evaluator/8", "old", "old", "old")
     check_format("evaluator/9", "new", "new", "old")
     check_format("evaluator/9", "new", "new", "dead", "dead")  # an outage says nothing about a release
     with pytest.raises(Invalid, match=r"too old for evaluator/9.*gateway-2.test, https://gateway-3.test"):

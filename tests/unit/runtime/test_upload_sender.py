@@ -82,7 +82,7 @@ def test_hopeless_upload_ends_with_its_cause(changes: dict[str, Any], message: s
 
 
 @pytest.mark.parametrize("status", [429, 502])
-def test_busy_server_of_an_earlier_release_is_not_reported_as_not_found(status: int) -> None:
+def test_server_that_is_too_busy_for_the_probe_is_not_called_too_old(status: int) -> None:
     async def post(path: str, **_options: Any) -> Response:
         return Response(404 if path.endswith("/blocks") else status, b"")
 

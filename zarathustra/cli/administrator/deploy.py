@@ -1,13 +1,12 @@
 """`zarathustra admin deploy`: deploy all contracts, and write the deployment and network files."""
 
 import asyncio
-import json
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import click
 
@@ -33,13 +32,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.user_files import WriteFile, reserve_file
 from zarathustra.formats.architecture import ENGINES
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.opt_in import add_standard_formats
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.network_file import may_hold_secret
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network
 from zarathustra.signing.keys import EcdsaSecretKey
-
-NO_FORMATS: Final = 'For competitions, add "formats": {formats} to {path} before operators run `operator init`.'
 
 Write = Callable[[DeploymentRecord], None]
 
@@ -79,9 +77,8 @@ class Outputs:
             if write_network is not None:
                 engines = self.engines or PROCESSOR_ENGINES
                 file = NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=engines)
-                write_network(dump_network(replace(file, formats=self.formats, upload_url=self.upload_url)))
-                if not self.formats:
-                    click.echo(NO_FORMATS.format(path=self.network, formats=json.dumps(OPT_IN_FORMATS)), err=True)
+                formats = add_standard_formats(self.formats or KNOWN_FORMATS)
+                write_network(dump_network(replace(file, formats=formats, upload_url=self.upload_url)))
                 if any(map(may_hold_secret, self.rpc_urls)):
                     click.echo(f"Do not publish {self.network}: its RPC URL seems to hold an API key.", err=True)
 
@@ -103,9 +100,10 @@ class Outputs:
 @click.option(
     "--format",
     "formats",
-    type=click.Choice(OPT_IN_FORMATS),
+    type=click.Choice(KNOWN_FORMATS),
+    metavar="FORMAT",
     multiple=True,
-    help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated.",
+    help="A new format that all operators enable in FORMATS, for the network file. Can be repeated. Default: all.",
 )
 @click.option(
     "--engine",

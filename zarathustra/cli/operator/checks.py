@@ -28,14 +28,14 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.gas_costs import CERTIFICATE, KEEPER_CALL, format_gas_price
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, OperatorId
-from zarathustra.formats.architecture import CPU, ENGINES
+from zarathustra.formats.architecture import CPU
 from zarathustra.formats.engines import find_engine
 from zarathustra.gateways.directory import Peer, exceeds_a_third
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.status.votes import LOOKBACK_BLOCKS, count_missed, fetch_counted_votes, is_losing_votes
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.config import NetworkFile
-from zarathustra.sdk.operators.gateway import RAISE_LIMIT, fetch_gateway_url, probe_gateway
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
+from zarathustra.sdk.operators.gateway import fetch_gateway_url, probe_gateway
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import fetch_restaking
 from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
@@ -299,9 +299,8 @@ async def check_gateway(setup: Setup) -> str:
     if url := await fetch_gateway_url(setup.reader, setup.operator_id):
         if setup.has_private_peers:
             return f"{url}, {PRIVATE}"
-        if await probe_gateway(setup.reader, setup.operator_id, url):
-            return url
-        return f"{url}, but its proxy refuses large uploads from clients of 0.4.0: {RAISE_LIMIT}"
+        await probe_gateway(setup.reader, setup.operator_id, url)
+        return url
     if setup.has_gateway:
         raise Invalid(Reason.BAD_SETTING, "you have published no gateway, so other operators cannot read your votes")
     return "not used"
@@ -350,7 +349,7 @@ async def check_evaluator(setup: Setup) -> str:
     async with EvaluatorClient(setup.evaluator_url, timeout_seconds=ANSWER_SECONDS) as evaluator:
         await evaluator.probe()
         engines = await evaluator.fetch_engines()
-    validate_engines(engines, needed={*setup.network.engines, *set(setup.formats).intersection(ENGINES)})
+    validate_engines(engines, needed={*setup.network.engines, *PROCESSOR_ENGINES})
     return f"{setup.evaluator_url}, {', '.join(sorted(engines))}"
 
 
@@ -373,7 +372,7 @@ def _explain_missing_engine(name: str, offered: Set[str]) -> tuple[Reason, str]:
     if engine.is_large and name.removesuffix("-large") in offered:
         return Reason.TOO_LARGE, "LARGE=true"
     if not engine.is_legacy:
-        return Reason.BAD_FORMAT, "release 0.3.0 or later, on a CPU with AVX2 or NEON"
+        return Reason.BAD_FORMAT, "a CPU with AVX2 or NEON"
     return Reason.BAD_FORMAT, "a newer release"
 
 
@@ -381,8 +380,8 @@ async def check_formats(setup: Setup) -> str:
     required = setup.network.network.required_formats
     if missing := [name for name in required if name not in setup.formats]:
         why = f"your performer would skip projects that need {' or '.join(missing)}"
-        raise Invalid(Reason.NOT_ENABLED, f"{why}: the network file requires FORMATS={','.join(required)}")
-    return ", ".join(setup.formats) or "none needed"
+        raise Invalid(Reason.NOT_ENABLED, f"{why}: add {','.join(missing)} to FORMATS")
+    return ", ".join(required) or "none needed"
 
 
 async def check_disk(setup: Setup) -> str:
@@ -436,7 +435,7 @@ CHECKS: Final = (
         "gateway",
         check_gateway,
         "Start the gateway and its proxy, and run `zarathustra operator set-gateway`.",
-        (Reason.BAD_SETTING, Reason.BAD_ARGUMENT, Reason.GATEWAY_FAILED, Reason.WRONG_GATEWAY),
+        (Reason.BAD_SETTING, Reason.BAD_ARGUMENT, Reason.GATEWAY_FAILED, Reason.WRONG_GATEWAY, Reason.UNAVAILABLE),
     ),
     Check(
         "peers",

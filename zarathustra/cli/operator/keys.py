@@ -26,6 +26,7 @@ from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Address, Wei
 from zarathustra.files.user_files import reserve_file
+from zarathustra.formats.opt_in import add_standard_formats
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
@@ -122,8 +123,7 @@ def export_env(network: NetworkFile, folder: Path, kafka: str, as_json: bool) ->
     }
     if not network.ipfs_api_url:
         del settings["IPFS_API_URL"]
-    if formats := network.network.required_formats:
-        settings["FORMATS"] = ",".join(formats)
+    settings["FORMATS"] = ",".join(add_standard_formats(network.formats))
     if keys.keeper_file.exists():
         settings |= {"KEEPER_KEY_FILE": str(keys.keeper_file), "KEEPER_KEY_PASSWORD_FILE": str(keys.password_file)}
     if as_json:

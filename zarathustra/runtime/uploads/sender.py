@@ -3,7 +3,7 @@
 import asyncio
 import os
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
@@ -27,14 +27,14 @@ from zarathustra.telemetry.progress import Transfer, track_transfer
 MAX_RESPONSE_BYTES: Final = 16_384  # enough to list every block of the largest file
 STALL_SECONDS: Final = 120.0
 OUTAGE_SECONDS: Final = 600.0  # without a block getting through; a later call still resumes
-KNOCK_SECONDS: Final = 10.0
-WHOLE_BYTES_PER_SECOND: Final = 1 << 17  # servers of 0.4.0 abort anything slower
 MAX_PARALLEL: Final = 16
 BATCH_SECONDS: Final = 4.0  # parallel blocks hide latency, but would all time out on a slow link
 MAX_COPIES: Final = 3  # stops a server from asking for the same blocks forever
 NO_ROUTE: Final = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED})
 CONTENT_TOO_LARGE: Final = 413
-PROXY_LIMIT: Final = "proxy_body_limit"  # the `answer` in an error's details
+# Values of `answer` in an error's details.
+PROXY_LIMIT: Final = "proxy_body_limit"
+TOO_OLD: Final = "release_too_old"
 
 
 class Post(Protocol):
@@ -46,7 +46,7 @@ class Post(Protocol):
 async def upload_blocks(post: Post, path: str, content: bytes, **options: Unpack[Options]) -> Response | None:
     """Upload a file to a route, and return the route's response or the server's refusal. Raises Retry.
 
-    Returns None if the caller must send the file whole: it is a single block, or the server is of 0.4.0 or earlier.
+    Returns None if the caller must send the file whole, because it is a single block.
     """
     if len(content) <= CHUNK_BYTES:
         return None
@@ -55,7 +55,7 @@ async def upload_blocks(post: Post, path: str, content: bytes, **options: Unpack
     announce = partial(post, path + BLOCKS_SUFFIX, **options)
     response = await announce()
     if response.status in NO_ROUTE and not (probe := await send_probe(post, 0)).is_success:
-        return None if probe.status in NO_ROUTE else probe
+        return probe
     if response.status != HTTPStatus.ACCEPTED:
         return response
     with track_transfer("Uploading", len(content)) as transfer:
@@ -63,36 +63,22 @@ async def upload_blocks(post: Post, path: str, content: bytes, **options: Unpack
 
 
 def compute_body_seconds(length: int) -> float:
-    """Return the time to allow for sending a file whole."""
-    return STALL_SECONDS * min(length / CHUNK_BYTES, 1) + length / WHOLE_BYTES_PER_SECOND
+    """Return the time to allow for a request's body, which is at most one block of a file of `length` bytes."""
+    return STALL_SECONDS * min(length / CHUNK_BYTES, 1)
 
 
 async def is_blocked_by_proxy(post: Post, length: int) -> bool:
     """Return whether a proxy's limit on request bodies would stop a file of `length` bytes. Raises Retry."""
-    response = await send_probe(post, min(length, CHUNK_BYTES))
-    if response.status in NO_ROUTE and length > CHUNK_BYTES:
-        return await is_body_refused(post, length)
-    return is_proxy_limit(response)
+    return is_proxy_limit(await send_probe(post, min(length, CHUNK_BYTES)))
 
 
 async def send_probe(post: Post, length: int) -> Response:
-    """Send random bytes, which the server discards."""
-    return await post(PROBE_PATH, body=os.urandom(length), seconds=STALL_SECONDS)
-
-
-async def is_body_refused(post: Post, length: int) -> bool:
-    """Return whether a proxy refuses one request of this size. Only its headers are sent."""
-
-    async def abort() -> AsyncIterator[bytes]:
-        raise ConnectionError
-        yield b""
-
-    headers = {"Content-Length": str(length)}
-    try:
-        response = await post(PROBE_PATH, body=abort(), headers=headers, expect100=True, seconds=KNOCK_SECONDS)
-    except Retry:
-        return False
-    return is_proxy_limit(response)
+    """Send random bytes, which the server discards. Raises Retry if it takes no blocks at all."""
+    response = await post(PROBE_PATH, body=os.urandom(length), seconds=STALL_SECONDS)
+    if response.status in NO_ROUTE:
+        why = f"the server is too old, or its proxy does not forward {UPLOADS_PATH}: ask its operator to upgrade it"
+        raise Retry(Reason.UNAVAILABLE, why, answer=TOO_OLD)
+    return response
 
 
 def is_proxy_limit(response: Response) -> bool:

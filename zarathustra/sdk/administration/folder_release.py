@@ -10,7 +10,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.version import VERSION
 
 RELEASE_FILE: Final = "release.json"
@@ -47,7 +47,7 @@ RELEASE_0_6: Final = FolderRelease(
 
 def build_release(files: Mapping[str, str]) -> FolderRelease:
     """Build this release's record from the texts of its files."""
-    return FolderRelease(VERSION, OPT_IN_FORMATS, {name: hash_text(text) for name, text in files.items()})
+    return FolderRelease(VERSION, KNOWN_FORMATS, {name: hash_text(text) for name, text in files.items()})
 
 
 def load_release(folder: Path) -> FolderRelease:

@@ -26,10 +26,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.formats.architecture import EXACT, FLOAT32
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.network_file import may_hold_secret
-from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
 from zarathustra.sdk.network.published import RELAYER_PATH, parse_secure_url
 
 MILLIETHER: Final = 10**15
@@ -144,8 +143,8 @@ class Founding:
             rpc_urls=self.public_rpc_urls,
             ipfs_api_url="",
             record=record,
-            engines=(FLOAT32, EXACT),
-            formats=OPT_IN_FORMATS,
+            engines=PROCESSOR_ENGINES,
+            formats=KNOWN_FORMATS,
             tokens={USDC: self.usdc} if self.usdc else {},
             relayers=(self.url + RELAYER_PATH,),
         )

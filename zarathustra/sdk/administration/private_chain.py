@@ -15,15 +15,15 @@ from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
-from zarathustra.formats.architecture import EXACT, FLOAT32, FLOAT32_LARGE
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.architecture import FLOAT32_LARGE
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.administration.folder_release import load_release
 from zarathustra.sdk.administration.new_market import add_newest_market, build_changed_files
 from zarathustra.sdk.administration.private_network import PrivateFolder
 from zarathustra.sdk.network.client import Client, open_client
-from zarathustra.sdk.network.config import NetworkFile, dump_network, load_network_file
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network, load_network_file
 from zarathustra.sdk.network.published import RELAYER_PATH
 from zarathustra.sdk.operators.gateway import publish_gateway
 from zarathustra.sdk.operators.joining import register_keys
@@ -105,8 +105,8 @@ def build_network_file(url: str, record: DeploymentRecord) -> NetworkFile:
         rpc_urls=(url + RPC_PATH,),
         ipfs_api_url="",
         record=record,
-        engines=(FLOAT32, EXACT),
-        formats=OPT_IN_FORMATS,
+        engines=PROCESSOR_ENGINES,
+        formats=KNOWN_FORMATS,
         relayers=(url + RELAYER_PATH,),
         is_private=True,
     )

@@ -20,7 +20,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import PRIVATE_RANGES, IpNetwork
 from zarathustra.core.types import Address
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.sdk.accounts.profiles import read_password_file
 from zarathustra.sdk.administration import website
 from zarathustra.sdk.administration.env_file import parse_variables, set_variables
@@ -28,6 +28,7 @@ from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_F
 from zarathustra.sdk.administration.founding import compute_scoring_hours
 from zarathustra.sdk.administration.server_address import ServerAddress, format_ranges, list_ipv6_variables
 from zarathustra.sdk.administration.website import MOUNTED, WebsiteFolder, create_service_key
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES
 from zarathustra.sdk.operators.compose import MOUNT, SITE_ADDRESSES, find_uid, format_variables, give_to_containers
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -213,8 +214,8 @@ class PrivateFolder(WebsiteFolder):
         return {
             **SITE_ADDRESSES,
             "ETH_RPC_URLS": CHAIN_URL,
-            "FORMATS": ",".join(OPT_IN_FORMATS),
-            "NETWORK_ENGINES": "float32,exact",
+            "FORMATS": ",".join(KNOWN_FORMATS),
+            "NETWORK_ENGINES": ",".join(PROCESSOR_ENGINES),
             "LIFETIME_METRICS": "false",
             "PEER_NETWORKS": PRIVATE_RANGES,
             "KEEPER_KEY_FILE": f"{MOUNT}/{self.operator.keeper_file.name}",

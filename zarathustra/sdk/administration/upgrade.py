@@ -8,7 +8,7 @@ from pathlib import Path
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.administration.env_file import parse_variables, set_variables
 from zarathustra.sdk.administration.folder_release import (
@@ -62,7 +62,7 @@ def plan_upgrade(folder: PrivateFolder, templates: Path, *, image: str = "", rep
     """Plan an upgrade, and write nothing. Raises Invalid(BAD_SETTING) if it would undo an administrator's edit."""
     folder.validate()
     old, files = load_release(folder.path), read_templates(templates)
-    formats = [one for one in OPT_IN_FORMATS if one not in old.formats]  # one that was switched off stays off
+    formats = [one for one in KNOWN_FORMATS if one not in old.formats]  # one that was switched off stays off
     changes = [
         *_plan_templates(folder, old, files, replaces_edited=replaces_edited),
         *_plan_compose_settings(folder, old, image),

@@ -7,7 +7,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import ARCHITECTURE_4
 from zarathustra.formats.limits import MAX_REPORT_BYTES
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import has_goal
 from zarathustra.scoring.provenance import describe_platform
@@ -30,7 +30,7 @@ def build_earlier_request(request: EvaluateRequest) -> EvaluateRequest | None:
 
     They derived the generators of `rng.spawn` from the seed 0, whatever the task.
     """
-    if ARCHITECTURE_4 in list_opt_ins(request.architecture, request.evaluator) or has_goal(request.evaluator):
+    if ARCHITECTURE_4 in list_used_formats(request.architecture) or has_goal(request.evaluator):
         return None
     return replace(request, evaluator=request.evaluator + _FIXED_SPAWN)
 

@@ -102,7 +102,7 @@ async def open_reader(network: Network, rpc: Rpc | None = None) -> AsyncIterator
     async with AsyncExitStack() as stack:
         if rpc is None:
             rpc = await stack.enter_async_context(HttpRpc(network.rpc_urls, chain_id=network.deployment.chain_id))
-        if network.is_private:  # a server of release 0.6.0 does not say so in its responses
+        if network.is_private:  # its chain prunes nothing
             rpc.keeps_all_logs = True
         endpoints = list_endpoints(network.ipfs_api_url, network.ipfs_gateway_urls)
         ipfs = await stack.enter_async_context(Fetcher(endpoints)) if endpoints else None

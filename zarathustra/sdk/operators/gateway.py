@@ -12,10 +12,10 @@ from zarathustra.core.types import OperatorId, Wei
 from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import Peer, normalize_url
 from zarathustra.gateways.uploads import build_post
-from zarathustra.runtime.uploads.sender import is_blocked_by_proxy, is_body_refused
+from zarathustra.runtime.uploads.sender import is_blocked_by_proxy
 from zarathustra.sdk.network.client import Client, Reader
 
-RAISE_LIMIT: Final = "raise its body size limit to 288 MiB (in nginx, `client_max_body_size 288m`)"
+RAISE_LIMIT: Final = "raise its body size limit to 1 MiB (in nginx, `client_max_body_size 1m`)"
 
 
 async def publish_gateway(client: Client, operator: OperatorId, url: str, *, is_checked: bool = True) -> Receipt | None:
@@ -37,12 +37,11 @@ async def fetch_gateway_url(reader: Reader, operator: OperatorId) -> str:
     return (await GatewaysReader(reader.rpc, reader.deployment).fetch_urls([operator])).get(operator, "")
 
 
-async def probe_gateway(reader: Reader, operator: OperatorId, url: str) -> bool:
+async def probe_gateway(reader: Reader, operator: OperatorId, url: str) -> None:
     """Check a gateway as peers and users will: its address, its certificate, its handshake and its proxy's size limit.
 
-    Returns whether clients of 0.4.0, which send each file in one request, can upload the largest files too. Raises
-    Retry(GATEWAY_FAILED) if current clients could not connect or upload, and Retry(WRONG_GATEWAY) if the gateway does
-    not name this deployment and this signing address.
+    Raises Retry if clients could not connect or upload, and Retry(WRONG_GATEWAY) if the gateway does not name this
+    deployment and this signing address.
     """
     domain = Domain(reader.deployment.chain_id, reader.deployment.attestation_center)
     network = reader.network
@@ -52,4 +51,3 @@ async def probe_gateway(reader: Reader, operator: OperatorId, url: str) -> bool:
         post = build_post(client, await client.verify(Peer(normalize_url(url), {operator: Wei(0)})))
         if await is_blocked_by_proxy(post, MAX_ARTEFACT_BYTES):
             raise Retry(Reason.GATEWAY_FAILED, f"the gateway's proxy refuses uploads: {RAISE_LIMIT}", url=url)
-        return not await is_body_refused(post, MAX_ARTEFACT_BYTES)

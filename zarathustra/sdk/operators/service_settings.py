@@ -13,6 +13,7 @@ from zarathustra.core.ssrf import PRIVATE_RANGES
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.files.reading import read_file
 from zarathustra.formats.engines import list_known_engines
+from zarathustra.formats.opt_in import add_standard_formats
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.store.endpoints import is_loopback
 
@@ -64,7 +65,7 @@ def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mappi
         "ETH_RPC_URLS": ",".join(network.rpc_urls),
         "IPFS_API_URL": network.ipfs_api_url,
         "IPFS_GATEWAY_URLS": ",".join(network.ipfs_gateway_urls),
-        "FORMATS": ",".join(network.network.required_formats),
+        "FORMATS": ",".join(add_standard_formats(network.formats)),
         "LARGE": "true" if any(engine.is_large for engine in list_known_engines(network.engines)) else "",
         "PEER_NETWORKS": PRIVATE_RANGES if network.is_private else "",
         **(_list_kafka_settings(bus) if bus else {}),

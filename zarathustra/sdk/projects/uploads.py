@@ -6,13 +6,12 @@ from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.opt_in import find_unsupported_format
 from zarathustra.gateways.directory import exceeds_a_third
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.gateways.replication import has_enough
+from zarathustra.gateways.upload_service import UploadService
 from zarathustra.gateways.uploads import BYTES_PER_SECOND, GatewayUploader
-from zarathustra.legacy.upload_service.client import UploadService
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, load_metadata
 
@@ -38,8 +37,6 @@ async def require_upload_format(reader: Reader, name: str) -> None:
 
     They would refuse it only after the deadline, which costs the host its guarantee.
     """
-    if not find_unsupported_format([name], ()):
-        return
     is_service_needed = reader.gateways is None or not await _validate_gateway_format(reader.gateways, name)
     url = reader.network.upload_url
     if is_service_needed and url and name not in await find_upload_service(reader, ProjectId(0)).fetch_formats():

@@ -23,7 +23,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.legacy.upload_service import client as upload_service
+from zarathustra.gateways import upload_service
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.competitions.host.hosting import release_test_set

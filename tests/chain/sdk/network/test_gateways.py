@@ -218,7 +218,7 @@ async def test_continuous_project_runs_on_the_gateways_that_have_room(
 ) -> None:
     async def fill(site: GatewaySite) -> None:
         await site.stop()
-        site.settings = {"unpaid_bytes": 1}
+        site.settings = {"active_bytes": 8}
         await site.start()
 
     files = load_artefacts()

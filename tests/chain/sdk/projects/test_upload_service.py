@@ -9,6 +9,7 @@ import pytest
 import pytest_asyncio
 
 from devnet.example import load_artefacts
+from services.gateway.pinning import Pinner
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
 from tests.kit.drop_box import FREE, serve_drop_box
@@ -20,7 +21,6 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.drafting.baselines.networks import build_random_parameters
-from zarathustra.legacy.upload_service.pinning import Pinner
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
@@ -48,7 +48,7 @@ class Place:
         return Pinner(
             EventCursor(reader.rpc, reader.deployment),
             self.behind_box,
-            Runtime("dropbox"),
+            Runtime("gateway"),
             fetch_head=reader.tasks.fetch_block_number,
             fetch_project=reader.market.fetch_stored_project,
             chain_id=reader.deployment.chain_id,

@@ -10,6 +10,7 @@ import pytest
 
 from devnet.parts.anvil import Anvil
 from services.gateway.files.catalog import ChainCatalog
+from services.gateway.files.settings import FileSettings
 from tests.kit.chain.holdout import GUARANTEED, make_prize_params, open_competition
 from tests.kit.chain.market import IMPROVED, SALT, TestMarket, Verdict, make_params
 from tests.kit.chain.pruned_node import serve_pruned
@@ -22,6 +23,7 @@ from zarathustra.chain.holdout import HoldoutContract
 from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
+from zarathustra.core.retention import Tier
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
 from zarathustra.operator.assessment import Assessor, give_up, is_withheld
@@ -115,7 +117,9 @@ async def test_competition_needs_no_ipfs_node_and_its_winner_outlives_a_destroye
         assert (await first.call("/metrics"))[0] == 404
 
 
-async def test_gateway_reports_absence_only_with_enough_stake(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
+async def test_gateway_reports_absence_only_with_enough_stake(
+    market: TestMarket, anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def is_absent() -> bool:
         with pytest.raises(Retry) as raised:
             await source.prepare(compute_cid(MODEL), max_bytes=len(MODEL))
@@ -130,9 +134,9 @@ async def test_gateway_reports_absence_only_with_enough_stake(market: TestMarket
         return bool((await sites[1].call(f"/v1/files/{compute_cid(TRAINING)}"))[1]["public"])
 
     # Only unpaid uploads have room, so nothing is replicated.
-    no_room = {"active_bytes": 0, "archive_bytes": 0, "unpaid_bytes": 1 << 30}
+    monkeypatch.setattr(FileSettings, "budgets", dict.fromkeys(Tier, 0))
     async with (
-        open_sites(market, anvil.url, tmp_path, **no_room) as sites,
+        open_sites(market, anvil.url, tmp_path) as sites,
         Node(sites[0].store_url) as store,
         OwnGateway(sites[0].private_url, store) as source,
     ):

@@ -80,9 +80,8 @@ async def test_claimant_reaches_gateways_whose_quotas_are_used_up(contest: Conte
         ]
         assert [body["reason"] for _, body in refusals] == ["wrong_phase", "cid_mismatch", "wrong_test_set"]
 
-        assert await probe_gateway(contest.reader, site.operator, site.url)
         async with serve_nginx(site.url) as url:
-            assert not await probe_gateway(contest.reader, site.operator, url)
+            await probe_gateway(contest.reader, site.operator, url)
         async with serve_nginx(site.url, directives="client_max_body_size 100k;") as url:
             with pytest.raises(Retry, match="client_max_body_size"):
                 await probe_gateway(contest.reader, site.operator, url)

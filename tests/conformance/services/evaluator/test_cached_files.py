@@ -95,13 +95,13 @@ async def test_cached_file_is_still_too_large_for_a_submission(site: Site) -> No
     assert (await site.assess()).reason is Reason.OVERSIZE
 
 
-@pytest.mark.parametrize("case", ["older service", "older replica", "evicted file"])
+@pytest.mark.parametrize("case", ["no answer", "evicted file"])
 async def test_whole_request_is_sent_if_the_cache_fails(case: str) -> None:
     async def claim_data(_: web.Request) -> web.Response:
         return web.Response(text="data")
 
     site, claim = Site(), web.get(CACHED_FILES_PATH, claim_data)
-    routes = {"older service": [], "older replica": [claim], "evicted file": [claim, site.evaluate_route]}
+    routes = {"no answer": [], "evicted file": [claim, site.evaluate_route]}
     async with site.serve(*routes[case]):
         assert (await site.assess()).scores.code is Code.VALID
     assert [request.data for request in site.scorer.requests] == [DATA]

@@ -22,20 +22,16 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
-from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.formats.versions import EARLY_FORMATS
-from zarathustra.operator.evaluator_client import EvaluatorClient, post
+from zarathustra.formats.versions import KNOWN_FORMATS
+from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.operator.priority import use_priority
 from zarathustra.runtime.http import serve_http
 from zarathustra.scoring.pool import GetPriority
-from zarathustra.system.http_client import HttpClient, Timeouts
 from zarathustra.wire.evaluator import (
     MAX_REQUEST_BYTES,
     EvaluateRequest,
     EvaluateResult,
     Priority,
-    decode_result,
-    encode_request_pieces,
 )
 
 VALID = EvaluateResult(
@@ -69,7 +65,7 @@ async def test_service_process_evaluates_over_tcp_and_a_unix_socket(tmp_path: Pa
             good = await client.evaluate(square_request())
             bad = await client.evaluate(square_request(challenger=b"junk"))
             failed = await client.evaluate(square_request(architecture=b"{}"))
-            hidden = await client.evaluate(holdout_request(evaluator=holdout_evaluator("auroc"), formats=(FORMAT,)))
+            hidden = await client.evaluate(holdout_request(evaluator=holdout_evaluator("auroc")))
         async with EvaluatorClient(f"tcp:{address}") as client:
             again = await client.evaluate(square_request())
             engines = await client.fetch_engines()
@@ -77,10 +73,6 @@ async def test_service_process_evaluates_over_tcp_and_a_unix_socket(tmp_path: Pa
                 await client.evaluate(square_request(architecture=SQUARE_ON_GPU))
         async with aiohttp.ClientSession() as session, session.get(f"http://{address}/metrics") as response:
             metrics = await response.text()
-        async with HttpClient(Timeouts(), guard=None) as http:
-            # Requests from earlier releases carry no formats and no priority.
-            earlier = [holdout_request(), square_request(architecture=SQUARE.replace(b'"exact"', b'"float32"'))]
-            replies = [await post(http, f"http://{address}/evaluate", encode_request_pieces(one)) for one in earlier]
 
     assert (good.code, len(good.champion_rounds), good.engine != "") == (Code.VALID, 16, True)
     assert again == good
@@ -89,7 +81,6 @@ async def test_service_process_evaluates_over_tcp_and_a_unix_socket(tmp_path: Pa
     assert (failed.code, failed.reason) == (Code.EVALUATOR_FAILED, Reason.BAD_FORMAT)
     assert hidden.gain is not None
     assert hidden.gain.is_jackknife
-    assert [decode_result(one.body).reason for one in replies] == [Reason.BAD_FORMAT, Reason.BAD_ARGUMENT]
     # The request was sent twice but evaluated once, because the second response came from the cache.
     assert 'zarathustra_evaluator_evaluations_total{code="VALID",reason=""} 2.0' in metrics
     assert "zarathustra_evaluator_worker_starts 2.0" in metrics  # one worker has torch, for the GPU engine
@@ -155,7 +146,7 @@ async def test_format_that_the_service_or_its_caller_lacks_gets_no_result(tmp_pa
     async with run_evaluator(tmp_path / "socket") as address, EvaluatorClient(f"tcp:{address}") as client:
         assert (await client.evaluate(goal_request())).gain.is_worst_half
         assert (await client.evaluate(goal_request(rounds=17))).code is Code.EVALUATOR_FAILED
-        for evaluator, formats in ((None, EARLY_FORMATS), (later, ()), (later, (*EARLY_FORMATS, "evaluator/8"))):
+        for evaluator, formats in ((None, ("float32",)), (later, ()), (later, KNOWN_FORMATS)):
             with pytest.raises(Retry) as caught:
                 await client.evaluate(goal_request(evaluator, formats=formats))
             assert caught.value.reason is Reason.BAD_FORMAT

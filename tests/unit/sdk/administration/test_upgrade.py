@@ -15,7 +15,7 @@ from yarl import URL
 
 from tests.kit.paths import ROOT
 from zarathustra.cli.main import cli
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.administration.env_file import parse_variables, set_variables
 from zarathustra.sdk.administration.folder_release import RELEASE_0_6, RELEASE_FILE, build_release
@@ -85,7 +85,7 @@ def test_upgrade_reports_exactly_what_it_changes_and_keeps_own_settings(old):
     assert all(old.read(name) == text for name, text in read_templates(TEMPLATES).items())
     assert f"RUNTIME_IMAGE='registry.test:5000/ml:{VERSION}' # mirrored\n" in old.read(".env")
     assert old.read(".env").startswith(OWN_LINES)
-    assert old.read("operator.env") == f"{OWN_LINES}FORMATS='{','.join(OPT_IN_FORMATS[1:])}'\n"
+    assert old.read("operator.env") == f"{OWN_LINES}FORMATS='{','.join(KNOWN_FORMATS[1:])}'\n"
     assert (old.path / "operator.env").stat().st_mode & 0o777 == 0o600
     assert "up to date" in run("upgrade lab")
 

@@ -1,4 +1,4 @@
-"""Tests the validator's votes on a competition's check and claims, also on the proposals of release 0.3.0."""
+"""Tests the validator's votes on a competition's check and claims."""
 
 import asyncio
 
@@ -32,7 +32,7 @@ async def open_task(scene: Scene, kind: TaskKind) -> Task:
 
 @pytest.mark.parametrize("kind", list(TaskKind))
 async def test_unavailable_in_the_first_half_of_the_task_gets_no_vote(scene: Scene, kind: TaskKind) -> None:
-    """A performer of 0.3.0 proposes this honestly, so it must not be rejected either."""
+    """The file may still arrive, but the performer may be right, so the proposal is not rejected either."""
     task, site = await open_task(scene, kind), scene.open_site()
     site.artefacts.missing.add(task.input.challenger_cid)
 

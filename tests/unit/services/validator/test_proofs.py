@@ -50,8 +50,8 @@ def find_counts(site: Site, keys: OperatorKeys = OTHER) -> dict[str, float]:
         (Artefacts(), 100_000, "own", "valid"),
         (Artefacts(), 0, "copied", "wrong"),
         (FLOAT32, 0, "none", "missing"),
-        (Artefacts(), 0, "none", "optional"),  # like a vote from release 0.2.0
-        (FLOAT32, 100_000, "none", "optional"),  # that release rejects engines it does not know
+        (Artefacts(), 0, "none", "missing"),
+        (FLOAT32, 100_000, "none", "optional"),
     ],
 )
 async def test_valid_copied_or_missing_proof_is_counted_once(

@@ -48,7 +48,7 @@ containers:
     {{- if $spec.maintenance }}
     command: [sh, -c, "trap 'exit 0' TERM; sleep infinity & wait"]
     {{- else }}
-    args: [services.{{ .workload.service }}]
+    args: [services.{{ eq .workload.service "dropbox" | ternary "gateway" .workload.service }}]
     startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
     livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 12}
     readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 5}

@@ -418,11 +418,9 @@ async def test_archive_keeps_a_winner_before_a_richer_project_without_one(world:
     [
         ({}, 14 << 30, 2 << 30),
         ({"ACTIVE_BYTES": "800"}, 700, 100),
-        ({"COMPETITION_BYTES": str(20 << 30)}, 26 << 30, 2 << 30),
-        ({"COMPETITION_BYTES": "1", "OPEN_BYTES": "2", "TASK_BYTES": "0", "UNPAID_BYTES": "4"}, 3, 4),
     ],
 )
-def test_settings_of_0_4_0_give_the_same_total_storage(variables: dict[str, str], active: int, unpaid: int) -> None:
+def test_unpaid_uploads_get_an_eighth_of_active_bytes(variables: dict[str, str], active: int, unpaid: int) -> None:
     settings = load_settings(FileSettings, {"IPFS_API_URL": "http://store", **variables})
     assert (settings.budgets[Tier.ACTIVE], settings.unpaid_budget) == (active, unpaid)
 

@@ -1,23 +1,14 @@
-{{- /* The default FORMATS. It is not a value, because `helm upgrade --reuse-values` would keep the previous list. */ -}}
+{{- /*
+The default FORMATS. It is not a value, because `helm upgrade --reuse-values` would keep the previous list. It has the
+standard formats too, for operators whose `tag` is still that of the previous release.
+*/ -}}
 {{- define "zarathustra.testnetFormats" -}}
 evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,evaluator/7,evaluator/8,evaluator/9,evaluator/10,evaluator/11,float32,architecture/2,architecture/3,architecture/4,architecture/5
 {{- end }}
 
-{{- /* The defaults of releases 0.3.0 to 0.7.0, which had the list among their values. */ -}}
-{{- define "zarathustra.earlierTestnetFormats" -}}
-evaluator/2,evaluator/3,float32,architecture/2
-evaluator/2,evaluator/3,evaluator/4,float32,architecture/2,architecture/3
-evaluator/2,evaluator/3,evaluator/4,evaluator/5,float32,architecture/2,architecture/3
-evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3
-evaluator/2,evaluator/3,evaluator/4,evaluator/5,evaluator/6,float32,architecture/2,architecture/3,architecture/4
-{{- end }}
-
 {{- /* JSON {FORMATS}: the setting that the test network's performers share. */ -}}
 {{- define "zarathustra.enabledFormats" -}}
-{{- $own := deepCopy ((.Values.services.performer | default dict).settings | default dict) -}}
-{{- if has $own.FORMATS (include "zarathustra.earlierTestnetFormats" . | splitList "\n") -}}
-  {{- $_ := unset $own "FORMATS" -}}
-{{- end -}}
+{{- $own := (.Values.services.performer | default dict).settings | default dict -}}
 {{- $enabled := dict "FORMATS" (include "zarathustra.testnetFormats" .) -}}
 {{- range list .Values.settings .Values.serviceDefaults.settings $own -}}
   {{- if hasKey . "FORMATS" }}{{ $_ := set $enabled "FORMATS" .FORMATS }}{{ end -}}

@@ -6,7 +6,8 @@ resolution, redirects are not followed, and every request has a deadline.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Unpack
@@ -51,13 +52,14 @@ class UploadService:
     async def probe(self, length: int, *, is_metered: bool = True) -> None:
         """Check that the service, and any proxy in front of it, would accept a file of `length` bytes now."""
         async with self._connect() as http:
-            if length > FREE_BYTES and await is_blocked_by_proxy(partial(self._send, http, "POST"), length):
-                raise self._build_proxy_error()
+            with _as_service_failure():
+                if length > FREE_BYTES and await is_blocked_by_proxy(partial(self._send, http, "POST"), length):
+                    raise self._build_proxy_error()
             query = {"bytes": str(length if is_metered else 0)}
             self._parse(await self._send(http, "GET", f"/v1/projects/{self.project_id}", query=query))
 
     async def fetch_formats(self) -> list[object]:
-        """Return the formats that the service lists, which are none up to 0.9.0."""
+        """Return the formats that the service lists."""
         async with self._connect() as http:
             formats = parse_formats(await self._send(http, "GET", FORMATS_PATH))
         if formats is None:
@@ -75,7 +77,7 @@ class UploadService:
     async def put_test_set(self, test_set: bytes) -> None:
         """Upload a competition's test set, which the service then pins, and check its CID. Idempotent.
 
-        The service accepts the file once it may be released. A service of 0.3.0 accepts it only after the release.
+        The service accepts the file once it may be released.
         """
         for attempts_left in reversed(range(LAG_ATTEMPTS)):
             try:
@@ -99,10 +101,8 @@ class UploadService:
         )
         async with self._connect() as http:
             post = partial(self._send, http, "POST")
-            try:
+            with _as_service_failure():
                 response = await upload_blocks(post, path, content, query=query)
-            except Retry as error:
-                raise Retry(Reason.DROP_BOX_FAILED, error.message, **error.details) from error
             return self._parse(response or await post(path, body=content, query=query, seconds=seconds))
 
     async def _send(self, http: HttpClient, method: str, path: str, **options: Unpack[Options]) -> Response:
@@ -124,6 +124,14 @@ class UploadService:
     def _build_proxy_error(self) -> Retry:
         why = "a proxy in front of the upload service rejects files this large: tell whoever published the project"
         return Retry(Reason.DROP_BOX_FAILED, why, address=self.address, answer=PROXY_LIMIT)
+
+
+@contextmanager
+def _as_service_failure() -> Iterator[None]:
+    try:
+        yield
+    except Retry as error:
+        raise Retry(Reason.DROP_BOX_FAILED, error.message, **error.details) from error
 
 
 def _validate_cid(answer: dict[str, Any], cid: Cid) -> None:

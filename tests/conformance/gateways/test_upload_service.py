@@ -19,7 +19,7 @@ from tests.kit.store.hostile import (
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.legacy.upload_service.client import FREE_BYTES, UploadService
+from zarathustra.gateways.upload_service import FREE_BYTES, UploadService
 from zarathustra.store.unixfs import compute_cid
 
 CONTENT = b"parameters"

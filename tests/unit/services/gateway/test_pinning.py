@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from services.gateway.pinning import GAP_PASSES, KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from tests.kit.chain.contract_node import build_log
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.fake import build_stored_project
@@ -17,7 +18,6 @@ from zarathustra.core.events import SubmissionRevealed
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
-from zarathustra.legacy.upload_service.pinning import GAP_PASSES, KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.pin_names import PinEnd
@@ -43,7 +43,7 @@ class World:
         return Pinner(
             EventCursor(rpc, DEPLOYMENT),
             self.store,
-            Runtime("dropbox"),
+            Runtime("gateway"),
             fetch_head=self.fetch_head,
             fetch_project=self.fetch_project,
             chain_id=1,

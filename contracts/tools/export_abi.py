@@ -4,7 +4,8 @@
 The `deployed` field locates the runtime code within the creation bytecode, and each immutable within that code. Clients
 use it to compute the code that a deployment must have.
 
-The contracts in `devtokens` go to `devnet/abi/<Name>.json`, so that the product cannot deploy them.
+The contracts in `devtokens` go to `devnet/abi/<Name>.json`, so that the product cannot deploy them. Those in
+`probes` only run in `eth_call`, and go to `zarathustra/chain/abi/probes/<Name>.json`.
 
     python contracts/tools/export_abi.py            build and write
     python contracts/tools/export_abi.py --check    build and compare; exit 1 if a file is stale
@@ -73,7 +74,8 @@ DEVELOPMENT = Export(
         "RewardsStandIn",
     ),
 )
-EXPORTS = (PRODUCT, GATEWAYS, FACTORY, DEVELOPMENT)
+PROBES = Export("probes", PRODUCT.target / "probes", ("BlockProbe", "GasProbe", "MarketsProbe", "SealProbe"))
+EXPORTS = (PRODUCT, GATEWAYS, FACTORY, DEVELOPMENT, PROBES)
 # Callers of Holdout also get the errors of the desk that it delegatecalls, which the compiler leaves out of its ABI.
 DESKS = {"Holdout": "HoldoutDesk"}
 MAX_CREATION_BYTES = 48_640  # the limit of EIP-3860, minus 16 words for constructor arguments
@@ -93,10 +95,17 @@ def main() -> int:
 
     texts: dict[Path, str] = {}
     for export in EXPORTS:
-        build(export)
-        immutables = read_immutables()
-        texts |= {export.target / f"{name}.json": render(name, immutables) for name in export.names}
+        texts |= compile_files(export)
     return check(texts) if arguments.check else write(texts)
+
+
+def compile_files(export: Export) -> dict[Path, str]:
+    """Build an export's contracts, and return the text of each JSON file."""
+    build(export)
+    if export is PROBES:
+        return {export.target / f"{name}.json": render_probe(name) for name in export.names}
+    immutables = read_immutables()
+    return {export.target / f"{name}.json": render(name, immutables) for name in export.names}
 
 
 def compute_seal() -> str:
@@ -176,6 +185,13 @@ def render(name: str, immutables: dict[str, str]) -> str:
         "bytecode": bytecode,
         "deployed": {"start": start, "end": start + length, "immutables": places},
     }
+    return json.dumps(document, indent=1, sort_keys=True) + "\n"
+
+
+def render_probe(name: str) -> str:
+    """Return a probe's JSON file, which locates no runtime code, because a probe is never deployed."""
+    artifact = read_artifact(name)
+    document = {"abi": artifact["abi"], "bytecode": artifact["bytecode"]["object"]}
     return json.dumps(document, indent=1, sort_keys=True) + "\n"
 
 

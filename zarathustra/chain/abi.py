@@ -140,6 +140,12 @@ def load_abi(name: str, folder: str = NEWEST) -> Abi:
     return parse_abi(name, json.loads(source.read_text(encoding="utf-8")))
 
 
+def encode_probe(name: str, *arguments: object) -> bytes:
+    """Encode the data of an `eth_call` without a recipient, which runs a constructor from `contracts/probes`."""
+    probe = load_abi(name, "probes")
+    return probe.bytecode + encode_arguments(probe.constructor_inputs, arguments)
+
+
 def parse_abi(name: str, document: Mapping[str, Any]) -> Abi:
     """Parse a JSON document `{"abi": […], "bytecode": "0x…", "deployed": {…}}`. Only `abi` is required."""
     entries = document["abi"]

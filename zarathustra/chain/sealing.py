@@ -1,16 +1,12 @@
 """Previews the next snapshot (seal) of the operator set, so that gas is spent on it only if something changes.
 
-A seal returns only its version, and a simulation discards what it stored. So a single `eth_call` runs a small program
-that seals and then reads the result:
-
-    sealOperatorSet() ─▶ version ─▶ sealedSet(version) ─▶ pointer ─▶ its code
-            ╰─ reverts: so does the program, with the same data
+A seal returns only its version, and a simulation discards what it stored. So a single `eth_call` runs `SealProbe`,
+which seals and then reads the result.
 """
 
 from typing import Final
 
 from zarathustra.chain import abi
-from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import LATEST, build_request, explain_revert
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
 from zarathustra.chain.operator_set import parse_operator_set
@@ -30,7 +26,7 @@ class SealReader:
 
     async def fetch_next_operators(self) -> tuple[Operator, ...] | None:
         """Return the operators that a new snapshot of the operator set would hold, or None if it is too early."""
-        request = build_request(None, build_program(self._governance))
+        request = build_request(None, abi.encode_probe("SealProbe", self._governance.address))
         try:
             blob = bytes(await self._rpc.w3.eth.call(request, LATEST))
         except CallReverted as error:
@@ -39,17 +35,3 @@ class SealReader:
                 return None
             raise reverted from error
         return parse_operator_set(SetVersion(0), blob).operators
-
-
-def build_program(governance: Contract) -> bytes:
-    """Build EVM bytecode for `eth_call` that snapshots the operator set and returns the stored snapshot."""
-    seal, read = (governance.abi.functions[name].selector.hex() for name in ("sealOperatorSet", "sealedSet"))
-    address = governance.address.hex()
-    return bytes.fromhex(
-        f"63 {seal} 5f 52"  # memory 28: the selector
-        f"60 20 60 20 60 04 60 1c 5f 73 {address} 5a f1"  # call with it; memory 32: the version
-        "60 31 57 3d 5f 5f 3e 3d 5f fd 5b"  # if it reverts, so does this
-        f"63 {read} 5f 52"  # memory 28: the selector, which the version follows
-        f"60 20 5f 60 24 60 1c 73 {address} 5a fa 50"  # call with both; memory 0: the pointer
-        "5f 51 80 3b 80 5f 5f 84 3c 5f f3"  # return the code there
-    )

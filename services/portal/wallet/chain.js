@@ -15,6 +15,7 @@ import {
   numberToHex,
   parseAbi,
   parseUnits,
+  slice,
   zeroAddress,
 } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
@@ -37,7 +38,8 @@ import {
 
 import { abi as holdoutAbi } from "../../../zarathustra/chain/abi/Holdout.json";
 import { abi as marketAbi } from "../../../zarathustra/chain/abi/ModelSubmission.json";
-import { GAS_FLOORS, GAS_MARGIN_PERCENT, MAX_COUNTED_PENDING, PENDING_GAS, SLOT_PROBE } from "./gas.js";
+import { bytecode as gasProbe } from "../../../zarathustra/chain/abi/probes/GasProbe.json";
+import { GAS_FLOORS, GAS_MARGIN_PERCENT, MAX_COUNTED_PENDING, PENDING_GAS, PROBE_GAS } from "./gas.js";
 
 const POLL_MS = 1_000;
 const REJECTED = 4001; // EIP-1193
@@ -231,10 +233,17 @@ class Wallet {
     return { gas, fee, balance };
   }
 
+  // The gas of filling a storage slot depends on the chain's fork. The probe returns the gas before and after that.
+  async #fetchSlotGas() {
+    const params = [{ data: gasProbe, gas: numberToHex(PROBE_GAS) }, "latest"];
+    const remaining = await this.client.request({ method: "eth_call", params });
+    return BigInt(slice(remaining, 0, 32)) - BigInt(slice(remaining, 32, 64));
+  }
+
   async #fetchGasFloor({ address, functionName }) {
     const floor = GAS_FLOORS[functionName];
     if (!floor) return 0n;
-    const slot = BigInt(await this.client.request({ method: "eth_call", params: [SLOT_PROBE, "latest"] }));
+    const slot = await this.#fetchSlotGas();
     const gas = floor.execution + floor.slots * slot;
     if (functionName !== "commit") return gas;
     const maxPending = await this.#bind(address, limitsAbi).read("limits");

@@ -2,7 +2,6 @@
 export const GAS_MARGIN_PERCENT = 25n;
 const OPENING = { execution: 140_000n, slots: 5n };
 export const GAS_FLOORS = { reveal: OPENING, advance: OPENING, commit: { execution: 90_000n, slots: 4n } };
-// A constructor that returns the gas of filling a storage slot, which depends on the chain's fork.
-export const SLOT_PROBE = { data: "0x5a60015f555a90035f5260205ff3", gas: `0x${(10_000_000).toString(16)}` };
+export const PROBE_GAS = 10_000_000n; // as in zarathustra/chain/sending/gas_schedule.py
 export const PENDING_GAS = 6_000n;
 export const MAX_COUNTED_PENDING = 1_000;

@@ -13,9 +13,9 @@ from eth_hash.auto import keccak
 from hexbytes import HexBytes
 
 from tests.kit.chain.gas import OSAKA, encode_probe_result
+from zarathustra.chain.abi import encode_probe
 from zarathustra.chain.nodes.answers import Call, build_error
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.sending.gas_schedule import PROBE
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 
@@ -91,7 +91,8 @@ class FakePool(Rpc):
         return [call.parse(self._answer_probe(call) or self._answer(call.method, call.params)) for call in calls]
 
     def _answer_probe(self, call: Call) -> str | None:
-        return encode_probe_result(OSAKA) if call.method == "eth_call" and call.params[0]["data"] == PROBE else None
+        is_probe = call.method == "eth_call" and call.params[0]["data"] == "0x" + encode_probe("GasProbe").hex()
+        return encode_probe_result(OSAKA) if is_probe else None
 
     def _answer(self, method: str, params: tuple[Any, ...]) -> Any:
         if method in ("eth_call", "eth_estimateGas"):

@@ -2,8 +2,8 @@
 
 from zarathustra.core.gas_costs import GasSchedule
 
-OSAKA = GasSchedule(slot=22_112, account=32_014, code_byte=200)
-AMSTERDAM = GasSchedule(slot=110_032, account=195_614, code_byte=1_530)
+OSAKA = GasSchedule(slot=22_112, account=32_018, code_byte=200)
+AMSTERDAM = GasSchedule(slot=110_032, account=195_618, code_byte=1_530)
 
 
 def encode_probe_result(schedule: GasSchedule) -> str:

@@ -8,6 +8,7 @@ sidechains. They cannot prove that the randomness is unpredictable.
 from functools import partial
 from typing import Any, Final, NamedTuple
 
+from zarathustra.chain.abi import encode_probe
 from zarathustra.chain.calls import build_request, fetch_head, pin_block
 from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.headers import encode_header
@@ -20,8 +21,6 @@ from zarathustra.core.reorgs import Header
 
 TESTED_BLOCKS: Final = 8
 MIN_DISTINCT_BYTES: Final = 13  # 32 random bytes have fewer once in 10²³ blocks; a counter or timestamp always does
-# Creation code for eth_call that returns block.number and blockhash(n).
-PROBE: Final = "43 6000 52  67{n:016x} 40 6020 52  6040 6000 f3"
 
 
 class _Block(NamedTuple):
@@ -67,7 +66,7 @@ async def _fetch_blocks(rpc: Rpc, numbers: range) -> list[_Block]:
 
 async def _validate_evm(rpc: Rpc, head: Header) -> None:
     """Check that contracts see the same block number and block hash as the RPC node reports."""
-    probe = build_request(None, bytes.fromhex(PROBE.format(n=max(0, head.number - 1))))
+    probe = build_request(None, encode_probe("BlockProbe", max(0, head.number - 1)))
     with fail_permanently_on(Reason.UNFIT_CHAIN), validate_results(partial(_check_probe, head)):
         await rpc.w3.eth.call(probe, pin_block(head.block_hash))
 

@@ -1,37 +1,28 @@
 """Measures what a chain charges for new state, so that no quote has to know which fork is active.
 
-The node simulates a constructor that reads the remaining gas before and after each operation.
+The node simulates `GasProbe`, which reads the remaining gas before and after each operation.
 """
 
 import secrets
 from itertools import pairwise
 from typing import Any, Final
 
+from zarathustra.chain.abi import encode_probe
 from zarathustra.chain.calls import LATEST
-from zarathustra.chain.nodes.quantities import format_quantity, parse_data
+from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.gas_costs import GasSchedule, GasUse
 
-PROBED_CODE_BYTES: Final = 0x80
-PROBE: Final = (
-    "0x6360805ff3608052"  # mstore(0x80, a constructor of four bytes that returns PROBED_CODE_BYTES zeros)
-    "5a5f52"  # mstore(0x00, gas())
-    "60015f55"  # sstore(0, 1)
-    "5a602052"  # mstore(0x20, gas())
-    "5f5f5ff0"  # create(0, 0, 0)
-    "5a604052"  # mstore(0x40, gas())
-    "6004609c5ff0"  # create(0, 0x9c, 4)
-    "5a606052"  # mstore(0x60, gas())
-    "60805ff3"  # return(0, 0x80)
-)
+PROBED_CODE_BYTES: Final = 128  # as in GasProbe.sol
 # Above 2^24, EIP-8037 pays for state from a reservoir that `gas()` does not show.
 PROBE_GAS: Final = 10_000_000
 
 
 async def fetch_gas_schedule(rpc: Rpc) -> GasSchedule:
     """Return the prices of new state at the latest block. It takes one `eth_call`."""
+    probe = format_data(encode_probe("GasProbe"))
     # With a known sender, anybody could fund the accounts that the probe creates, so that they would not be new.
-    request = {"from": "0x" + secrets.token_hex(20), "data": PROBE, "gas": format_quantity(PROBE_GAS)}
+    request = {"from": "0x" + secrets.token_hex(20), "data": probe, "gas": format_quantity(PROBE_GAS)}
     schedule: GasSchedule = await rpc.call("eth_call", request, LATEST, parse=_parse_schedule)
     return schedule
 

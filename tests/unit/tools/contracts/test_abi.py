@@ -11,7 +11,14 @@ from tools.contracts.solidity import CONTRACTS
 from tools.paths import ROOT
 
 SOURCE = "contracts/src/libraries/tasks/Quorum.sol"
-COPIED = ("contracts/src", "contracts/devtokens", "contracts/tools", "zarathustra/chain/abi", "devnet/abi")
+COPIED = (
+    "contracts/src",
+    "contracts/devtokens",
+    "contracts/probes",
+    "contracts/tools",
+    "zarathustra/chain/abi",
+    "devnet/abi",
+)
 
 
 @pytest.fixture

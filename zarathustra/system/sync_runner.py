@@ -1,77 +1,73 @@
-"""Runs a coroutine from synchronous code in a thread of its own, so that Ctrl-C stops it even while it computes."""
+"""Runs a coroutine from synchronous code, in the caller's thread, where Python delivers Ctrl-C.
+
+Each call has an event loop of its own, so no connection outlives it.
+"""
 
 import asyncio
-import ctypes
 import threading
-from collections.abc import Callable, Coroutine
-from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import suppress
-from typing import Any, Final, ParamSpec, TypeVar
-
-SIGNAL_SECONDS: Final = 0.2  # an endless wait can miss Ctrl-C, and always does on Windows
+from collections.abc import Callable, Coroutine, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import Any, ParamSpec, TypeVar
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def run_in_thread(work: Coroutine[Any, Any, T], *, interrupts_computation: bool = True) -> T:
-    """Run a coroutine to its end, even if the caller's thread already runs an event loop, as a notebook's does.
+def run_interruptibly(work: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine that pays nothing. Ctrl-C raises KeyboardInterrupt at once, as in any synchronous function.
 
-    Ctrl-C cancels it. asyncio does that only at the next `await`, which may be minutes away while a module is traced or
-    scored, so the running Python code is interrupted too. Code that pays turns `interrupts_computation` off, because
-    its journals are written for cancellation at an `await`.
+    `asyncio.run` would only cancel it at its next `await`, which may be minutes away while a module is traced.
     """
-    loop, workers = asyncio.new_event_loop(), _Workers()
-    loop.set_default_executor(workers)
-    task = loop.create_task(work)
-    with ThreadPoolExecutor(max_workers=1) as threads:
-        loop_thread = threads.submit(threading.get_ident).result()
-        try:
-            running = threads.submit(_run_to_end, loop, task)
-            while not running.done():
-                wait([running], SIGNAL_SECONDS)
-            return running.result()
-        except KeyboardInterrupt:
-            if interrupts_computation and asyncio.current_task(loop) is not None:
-                _raise_cancellation_in(loop_thread)
-            with suppress(RuntimeError):  # the loop has just closed
-                loop.call_soon_threadsafe(task.cancel)
-            if interrupts_computation:
-                workers.interrupt()
-            raise
+    with _open_runner() as runner:
+        loop = runner.get_loop()
+        loop.set_default_executor(_DaemonThreads())
+        return loop.run_until_complete(work)
 
 
-def _run_to_end(loop: asyncio.AbstractEventLoop, task: asyncio.Task[T]) -> T:
+def run_cancellably(work: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine that may pay. Ctrl-C cancels it at an `await`, which is what payment journals are written for."""
+    with _open_runner() as runner:
+        return runner.run(work)
+
+
+@contextmanager
+def _open_runner() -> Iterator[asyncio.Runner]:
+    with _pause_running_loop(), asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+        yield runner
+
+
+@contextmanager
+def _pause_running_loop() -> Iterator[None]:
+    """Set aside the loop of a notebook, which any synchronous call blocks anyway, so that another loop can run.
+
+    A second thread would not get Ctrl-C. asyncio exports these functions for implementers of loops and tasks.
+    """
+    loop = asyncio._get_running_loop()
+    task = asyncio.current_task() if loop else None
+    if task:
+        asyncio._leave_task(loop, task)
+    asyncio._set_running_loop(None)
     try:
-        return loop.run_until_complete(task)
+        yield
     finally:
-        loop.run_until_complete(loop.shutdown_asyncgens())
-        loop.run_until_complete(loop.shutdown_default_executor())
-        loop.close()
+        asyncio._set_running_loop(loop)
+        if task:
+            asyncio._enter_task(loop, task)
 
 
-class _Workers(ThreadPoolExecutor):
-    """The threads of `asyncio.to_thread`, which records those that are busy."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._busy: set[int] = set()
+class _DaemonThreads(ThreadPoolExecutor):
+    """An executor for `asyncio.to_thread` that nothing waits for, neither after Ctrl-C nor when Python exits."""
 
     def submit(self, job: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
-        def run_job() -> T:
-            self._busy.add(threading.get_ident())
+        future: Future[T] = Future()
+        future.set_running_or_notify_cancel()
+
+        def run_job() -> None:
             try:
-                return job(*args, **kwargs)
-            finally:
-                self._busy.discard(threading.get_ident())
+                future.set_result(job(*args, **kwargs))
+            except BaseException as error:  # noqa: BLE001  (the caller gets it)
+                future.set_exception(error)
 
-        return super().submit(run_job)
-
-    def interrupt(self) -> None:
-        for thread in self._busy.copy():
-            _raise_cancellation_in(thread)
-
-
-def _raise_cancellation_in(thread: int) -> None:
-    """Raise CancelledError in another thread, as soon as that runs Python code. Only the C API offers this."""
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(asyncio.CancelledError))
+        threading.Thread(target=run_job, daemon=True).start()
+        return future

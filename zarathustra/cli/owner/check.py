@@ -33,7 +33,7 @@ from zarathustra.sdk.evaluation.preflight import (
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
-from zarathustra.system.sync_runner import run_in_thread
+from zarathustra.system.sync_runner import run_interruptibly
 
 test_set_option = click.option(
     "--test-set", type=FILE, help="The hidden test set. By default FOLDER.test-set.safetensors, next to FOLDER."
@@ -62,7 +62,7 @@ def check(
     first_seed, scorer = None if seed is None else Seed(seed), with_scoring_progress(open_jailed)
     with showing_progress("reading the project"), redirect_stdout(sys.stderr):  # unsandboxed code may print
         project = load_project(folder, test_set)
-        report = run_in_thread(
+        report = run_interruptibly(
             run_checks(
                 project, network, seed=first_seed, open_scorer=scorer, progress=show_progress, trust_owner=trust_owner
             )

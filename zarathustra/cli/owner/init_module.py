@@ -24,7 +24,7 @@ from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft,
 from zarathustra.sdk.environments.episodes import Episodes
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.network.config import Network
-from zarathustra.system.sync_runner import run_in_thread
+from zarathustra.system.sync_runner import run_interruptibly
 
 Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that it then forbids, and why
 
@@ -208,7 +208,7 @@ def init_module_competition(
         settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
         options = Options(**settings, has_module=True, progress=show_progress)
         module_settings = ModuleOptions(**own, module=module, source=source)
-        return run_in_thread(write_module_competition(folder, data, module_settings, options, network)), options
+        return run_interruptibly(write_module_competition(folder, data, module_settings, options, network)), options
 
 
 def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | None) -> ContinuousDraft:
@@ -234,8 +234,8 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
         options = ContinuousOptions(**settings, source=source, progress=show_progress)
         if "tokenizer" in given:
             task = TextTask(given["evaluator"], load_tokenizer(given["tokenizer"]), given.get("max_new_tokens"))
-            return run_in_thread(create_text_project(folder, model, task, options, network))
-        return run_in_thread(create_from_model(folder, model, None, test, options, network))
+            return run_interruptibly(create_text_project(folder, model, task, options, network))
+        return run_interruptibly(create_from_model(folder, model, None, test, options, network))
 
 
 def _load_model(given: Mapping[str, Any], env: Any) -> tuple[Any, str | None]:

@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import sys
+import threading
 from asyncio.subprocess import PIPE, Process
 from typing import Final
 
@@ -54,11 +55,21 @@ class TrustedCode(OwnerCode):
             await self._hold_with_child(conversation)
             return conversation.conclude(0)
 
+        is_over = threading.Event()
+
+        async def forward(call: bytes) -> bytes:
+            if is_over.is_set():  # a cancelled round ends at its next call, because a thread cannot be stopped
+                raise asyncio.CancelledError
+            return await conversation.forward_model_call(call)
+
         def respond() -> bytes:
             with program.restoring_process(), asyncio.Runner() as runner:
-                return program.respond(job, lambda call: runner.run(conversation.forward_model_call(call)))
+                return program.respond(job, lambda call: runner.run(forward(call)))
 
-        return conversation.read_result(await asyncio.to_thread(respond))
+        try:
+            return conversation.read_result(await asyncio.to_thread(respond))
+        finally:
+            is_over.set()
 
     async def _hold_with_child(self, conversation: Conversation) -> None:
         self._child = self._child or await self._start_child()

@@ -16,7 +16,7 @@ from zarathustra.sdk.submissions.retrying import Notice, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
-from zarathustra.system.sync_runner import run_in_thread
+from zarathustra.system.sync_runner import run_cancellably, run_interruptibly
 
 if TYPE_CHECKING:
     from zarathustra.sdk.network.web3 import Web3Connector
@@ -90,7 +90,7 @@ class Connection:
 
         opened = self._door.open_client(self.settings) if self._door else open_client(self.settings, self._unlock())
         with advising_python():
-            return run_in_thread(run_with_client(), interrupts_computation=False)
+            return run_cancellably(run_with_client())
 
     def _unlock(self) -> EcdsaSecretKey:
         """Return the account's key. The password is requested only once."""
@@ -106,4 +106,4 @@ class Connection:
 def run_sync(work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that pays nothing, even in a notebook. Ctrl-C stops it, and its advice is worded for Python."""
     with advising_python():
-        return run_in_thread(work)
+        return run_interruptibly(work)

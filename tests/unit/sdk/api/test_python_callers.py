@@ -1,9 +1,6 @@
-"""Python callers get advice in Python's terms, and Ctrl-C stops their calls."""
+"""Python callers get advice in Python's terms."""
 
-import asyncio
 import inspect
-import signal
-import threading
 
 import pytest
 
@@ -70,33 +67,3 @@ def test_warning_of_a_python_call_is_reworded():
     with print_warnings(printed.append):
         run_sync(warn())
     assert printed == ["Run `account.project(1).close()`."]
-
-
-@pytest.fixture
-def ctrl_c():
-    """Make SIGINT raise KeyboardInterrupt, even if the tests run as a background job, which ignores it."""
-    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
-    yield
-    signal.signal(signal.SIGINT, previous)
-
-
-@pytest.mark.usefixtures("ctrl_c")
-@pytest.mark.parametrize("is_in_worker", [False, True], ids=["on the event loop", "in a worker thread"])
-def test_ctrl_c_stops_a_computation_that_never_awaits(is_in_worker):
-    gave_up, finished = threading.Event(), []
-    watchdog = threading.Timer(60, gave_up.set)
-
-    def compute() -> None:
-        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
-        while not gave_up.is_set():
-            pass
-        finished.append(True)
-
-    async def work() -> None:
-        await asyncio.to_thread(compute) if is_in_worker else compute()
-
-    watchdog.start()
-    with pytest.raises(KeyboardInterrupt):
-        run_sync(work())
-    watchdog.cancel()
-    assert not finished

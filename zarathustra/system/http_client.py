@@ -15,6 +15,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from http import HTTPStatus
+from math import ceil
 from random import SystemRandom
 from typing import Final, Self, TypedDict, Unpack
 
@@ -26,6 +27,7 @@ from yarl import URL
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.ssrf import IpNetwork, is_allowed_host
 from zarathustra.system.proxies import Proxy
+from zarathustra.system.retry_after import parse_retry_after
 
 RETRY_BACKOFF: Final = Backoff(0.5, 30.0)
 TRANSIENT_STATUSES: Final = frozenset({408, 429, 502, 503, 504})
@@ -113,8 +115,7 @@ class Response:
     @property
     def retry_after(self) -> int:
         """The seconds that the server asks us to wait, or zero."""
-        text = self.headers.get("Retry-After", "")
-        return int(text) if re.fullmatch("[0-9]{1,6}", text) else 0
+        return ceil(parse_retry_after(self.headers) or 0)
 
 
 def find_problem_message(headers: Mapping[str, str], body: bytes) -> str:

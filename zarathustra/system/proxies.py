@@ -1,11 +1,13 @@
-"""The user's HTTP proxy, from HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY in upper or lower case."""
+"""The user's HTTP proxy, from HTTPS_PROXY and its relatives, or else from the settings of Windows or macOS."""
 
 from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from fnmatch import fnmatch
 from ipaddress import ip_address, ip_network
 from urllib.parse import unquote_to_bytes
+from urllib.request import getproxies, proxy_bypass  # noqa: TID251  (they send nothing)
 
 from yarl import URL
 
@@ -22,14 +24,13 @@ class UnusableProxyError(ValueError):
     """A variable does not name an HTTP proxy. The text omits its value, which can hold a password."""
 
 
-def find_proxy(url: URL, settings: Mapping[str, str]) -> Proxy | None:
-    """Return the proxy for a URL, or None for a direct connection. Raises UnusableProxyError.
-
-    `settings` is the result of `urllib.request.getproxies_environment`.
-    """
+def find_proxy(url: URL) -> Proxy | None:
+    """Return the proxy for a URL, or None for a direct connection. Raises UnusableProxyError."""
+    settings = getproxies()
     scheme = url.scheme if url.scheme in settings else "all"
-    exceptions = settings.get("no", "").lower().replace(",", " ").split()
-    if scheme not in settings or any(_is_exempt(url, exception) for exception in exceptions):
+    if scheme not in settings or proxy_bypass(f"{url.host_subcomponent}:{url.port}"):
+        return None
+    if any(_is_in_range(url.host or "", entry.strip()) for entry in settings.get("no", "").split(",")):
         return None
     if proxy := _parse_proxy(settings[scheme].strip()):
         return proxy
@@ -53,9 +54,8 @@ def _parse_proxy(text: str) -> Proxy | None:
     return Proxy(url, {"Proxy-Authorization": f"Basic {token}"})
 
 
-def _is_exempt(url: URL, exception: str) -> bool:
-    """Return whether an entry of NO_PROXY covers a URL. urllib's own matching lacks IP ranges and `*.example.com`."""
+def _is_in_range(host: str, entry: str) -> bool:
+    """Return whether a host is in an IP range or `*.example.com` of NO_PROXY. `proxy_bypass` knows neither form."""
     with suppress(ValueError):
-        return ip_address(url.host or "") in ip_network(exception.strip("[]"), strict=False)
-    host, domain = (url.host_subcomponent or "").rstrip("."), exception.lstrip("*.").rstrip(".")
-    return exception == "*" or any(f".{name}".endswith(f".{domain}") for name in (host, f"{host}:{url.port}"))
+        return ip_address(host) in ip_network(entry, strict=False)
+    return fnmatch(host, entry.lower())

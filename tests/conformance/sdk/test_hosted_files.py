@@ -24,7 +24,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.hosted_rows import LINK, HostedFile, HostedRows, Index, parse_index
 from zarathustra.formats.metadata import DatasetInfo, Metadata, parse_metadata, restore_terms
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects import hosted_files, hosted_retries
+from zarathustra.sdk.projects import hosted_files, hosted_requests
 from zarathustra.sdk.projects.hosted_files import validate_hosted_rows
 from zarathustra.sdk.training.all_rows import download_hosted_rows
 from zarathustra.system.private_authority import USER_VARIABLES
@@ -51,7 +51,7 @@ def names(monkeypatch):
 @pytest.fixture
 async def server(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr(hosted_files, "RETRY_BACKOFF", Backoff(0))
+    monkeypatch.setattr(hosted_requests, "RETRY_BACKOFF", Backoff(0))
     folder = tmp_path / "served"
     folder.mkdir()
     for file, content in zip([*FILES, INDEX.hashes], [*CONTENTS, HASHES], strict=True):
@@ -282,7 +282,7 @@ def waits(monkeypatch):
     async def record(delay):
         seconds.append(delay)
 
-    monkeypatch.setattr(hosted_retries, "sleep", record)
+    monkeypatch.setattr(hosted_requests, "sleep", record)
     return seconds
 
 

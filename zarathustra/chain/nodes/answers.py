@@ -9,12 +9,12 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from email.utils import parsedate_to_datetime
 from typing import Any, Final, NamedTuple
 
 from zarathustra.core.errors import Invalid, Outage, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.system.http_client import find_problem_message
+from zarathustra.system.retry_after import parse_retry_after
 
 REVERT_CODE: Final = 3  # geth, reth, anvil: "execution reverted", with the revert data in `data`
 VM_ERROR_CODE: Final = -32015  # Nethermind: the revert data is embedded in the text of `data`
@@ -29,7 +29,6 @@ ACCESS_ERRORS: Final = {  # by HTTP status, for a response that is not JSON-RPC
 NOT_FOUND: Final = 404
 UNAVAILABLE: Final = 503  # counts as a rate limit if it has a Retry-After header
 MAX_MESSAGE_LENGTH: Final = 200
-MAX_RETRY_AFTER_S: Final = 3_600.0  # a bad header must not disable an endpoint for days
 
 _REVERT_WORD: Final = re.compile(r"\brevert", re.IGNORECASE)
 # Every provider has its own error code for rate limits, so we match the message. A limit on the size of one request is
@@ -120,7 +119,7 @@ def build_body(calls: Sequence[Call]) -> Any:
 
 def parse_response(status: int, headers: Mapping[str, str], content: bytes) -> Any:
     """Parse the JSON body of an HTTP response, whatever its status. Raises RateLimited, Outage or Retry."""
-    retry_after_s = parse_retry_after(headers.get("Retry-After"), headers.get("Date", ""))
+    retry_after_s = parse_retry_after(headers)
     if status == TOO_MANY_REQUESTS or (status == UNAVAILABLE and retry_after_s is not None):
         raise RateLimited("too many requests", retry_after_s, status=status)
     if status != NOT_FOUND and (message := find_problem_message(headers, content)):  # from a private network's server
@@ -136,21 +135,6 @@ def parse_response(status: int, headers: Mapping[str, str], content: bytes) -> A
     if isinstance(answer, dict | list):
         return answer
     raise Retry(Reason.RPC_ERROR, "the response is not JSON-RPC", status=status, answer=repr(answer)[:80])
-
-
-def parse_retry_after(text: str | None, date: str) -> float | None:
-    """Parse a `Retry-After` header into seconds. A date is measured from the response's own `Date` header."""
-    if text is None:
-        return None
-    try:
-        seconds = float(text) if text.strip().isdigit() else _seconds_between(date, text)
-    except (ValueError, OverflowError, TypeError):  # TypeError: only one of the two dates has a time zone
-        return None
-    return min(max(seconds, 0.0), MAX_RETRY_AFTER_S)
-
-
-def _seconds_between(date: str, later: str) -> float:
-    return (parsedate_to_datetime(later) - parsedate_to_datetime(date)).total_seconds()
 
 
 def read_results(calls: Sequence[Call], answers: Any) -> list[Any]:

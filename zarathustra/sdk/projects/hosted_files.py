@@ -18,10 +18,17 @@ from zarathustra.files.user_files import translate_write_error, write_file
 from zarathustra.formats.hosted_rows import LINK, MAX_INDEX_BYTES, HostedFile, HostedRows, Index, parse_index
 from zarathustra.formats.metadata import WEB_SCHEMES, Metadata
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.hosted_requests import Body, HostClient, open_host_client, reject_web_page
-from zarathustra.sdk.projects.hosted_retries import MIN_BYTES, RetryPolicy, Throttled
+from zarathustra.sdk.projects.hosted_requests import (
+    MIN_BYTES,
+    Body,
+    HostClient,
+    Throttled,
+    open_host_client,
+    reject_web_page,
+    retry,
+)
 from zarathustra.system.cache_folder import find_cache_folder
-from zarathustra.system.http_client import RETRY_BACKOFF
+from zarathustra.system.loop_clock import get_time
 
 STALL_SECONDS: Final = 60.0
 INDEX_SECONDS: Final = 300.0  # its size is not declared, so the minimum speed alone would allow hours
@@ -36,6 +43,23 @@ HOW_TO_HOST: Final = (
 )
 
 
+class MinimumSpeed:
+    """Tells whether a download keeps the minimum speed across its connections."""
+
+    def __init__(self, get_size: Callable[[], int]) -> None:
+        self._get_size = get_size
+        self._size, self._time = get_size(), get_time()
+
+    def has_advanced(self) -> bool:
+        """Return whether enough bytes have arrived since this last returned True."""
+        # A connection that is cut every second needs less for each try than one that lasts a whole stall period.
+        share_of_period = min(1, (get_time() - self._time) / STALL_SECONDS)
+        if self._get_size() - self._size < max(1, share_of_period * MIN_BYTES):
+            return False
+        self._size, self._time = self._get_size(), get_time()
+        return True
+
+
 @dataclass(frozen=True)
 class HostedFolder:
     """The folder at which a project's metadata says that its hosted rows are."""
@@ -43,11 +67,10 @@ class HostedFolder:
     client: HostClient
     index_url: URL
     declared: HostedRows
-    retries: RetryPolicy
 
     async def fetch_index(self) -> tuple[Index, bytes]:
         """Return the verified index and its file. Raises Retry or Invalid."""
-        content = await self.retries.run(self._read_index)
+        content = await retry(self._read_index, STALL_SECONDS)
         reject_web_page(content, self.index_url)
         try:
             return parse_index(content, self.declared), content
@@ -60,9 +83,11 @@ class HostedFolder:
         A file is read only if the server does not give its size.
         """
         pending, batch_size = [file for file in reversed(files) if file.name not in checked], CONCURRENT_CHECKS
+        pending_before = len(pending)
 
         async def check_pending() -> None:
-            nonlocal batch_size
+            nonlocal batch_size, pending_before
+            pending_before = len(pending)
             while batch := pending[-batch_size:]:
                 failures = await asyncio.gather(*map(self._check_file, batch), return_exceptions=True)
                 checked.update(file.name for file, failure in zip(batch, failures, strict=True) if failure is None)
@@ -71,7 +96,7 @@ class HostedFolder:
                     batch_size = 1  # under a rate limit, concurrent requests would only be refused together
                     raise max(filter(None, failures), key=_rank_failure)
 
-        await self.retries.run(check_pending, lambda: len(checked) * MIN_BYTES)  # every checked file is progress
+        await retry(check_pending, STALL_SECONDS, has_advanced=lambda: len(pending) < pending_before)
 
     async def download(self, file: HostedFile, folder: Path, on_size: Callable[[int], None] = lambda _: None) -> Path:
         """Download a file unless the folder has it, and continue a partial one. It gets its name only once verified.
@@ -86,7 +111,8 @@ class HostedFolder:
             # A crash can have damaged the part that an earlier run left, so that one gets a fresh start.
             for _attempt in range(2 if draft.exists() else 1):
                 with draft.open("ab") as output:
-                    await self.retries.run(partial(self._append, file, output, on_size), output.tell)
+                    speed = MinimumSpeed(output.tell)
+                    await retry(partial(self._append, file, output, on_size), STALL_SECONDS, speed.has_advanced)
                 if _has_content(draft, file):
                     return draft.replace(path)
                 draft.unlink()
@@ -165,7 +191,7 @@ async def open_hosted_folder(metadata: Metadata, network: Network) -> AsyncItera
     if declared is None or url.scheme not in WEB_SCHEMES or not url.host:
         raise Invalid(Reason.UNAVAILABLE, f'the project\'s metadata has no valid link "{LINK}"')
     async with open_host_client(network, STALL_SECONDS) as client:
-        yield HostedFolder(client, url, declared, RetryPolicy(RETRY_BACKOFF, STALL_SECONDS))
+        yield HostedFolder(client, url, declared)
 
 
 async def validate_hosted_rows(metadata: Metadata, network: Network) -> None:

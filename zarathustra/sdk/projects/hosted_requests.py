@@ -2,31 +2,46 @@
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Mapping
+from asyncio import sleep
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from email.utils import formatdate
 from http import HTTPStatus
-from typing import Final
-from urllib.request import getproxies_environment  # noqa: TID251  (it sends nothing)
+from math import ceil
+from typing import Final, TypeVar
 
 from aiohttp import ClientConnectorError, ClientHttpProxyError, ClientResponse, ClientSSLError, ConnectionTimeoutError
 from yarl import URL
 
-from zarathustra.chain.nodes.answers import parse_retry_after
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import PRIVATE_NETWORKS
 from zarathustra.formats.metadata import WEB_SCHEMES
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.hosted_retries import MIN_BYTES, Throttled
 from zarathustra.store.endpoints import is_loopback
-from zarathustra.system.http_client import TRANSIENT_STATUSES, AddressGuard, HttpClient, HttpError, Timeouts
+from zarathustra.system.http_client import (
+    RETRY_BACKOFF,
+    TRANSIENT_STATUSES,
+    AddressGuard,
+    HttpClient,
+    HttpError,
+    Timeouts,
+)
 from zarathustra.system.loop_clock import get_time
 from zarathustra.system.private_authority import build_user_context
 from zarathustra.system.proxies import Proxy, UnusableProxyError, find_proxy
+from zarathustra.system.retry_after import parse_retry_after
 from zarathustra.telemetry.user_warnings import warn_user
 
+T = TypeVar("T")
+
+MIN_BYTES: Final = 64 << 10  # in each stall period; otherwise a host could hold a command by sending single bytes
+# These limits apply to the tries since the last progress.
+MAX_TRIES: Final = 7  # they span half a minute
+MAX_THROTTLED_TRIES: Final = 9  # they outlast a limit per minute, even if the server sends no Retry-After
+MAX_STALLS: Final = 2
+MAX_WAIT_SECONDS: Final = 900  # the longest window of common rate limits
+ANNOUNCED_WAIT_SECONDS: Final = 5
 MAX_REDIRECTS: Final = 10
 REDIRECTS: Final = frozenset({301, 302, 303, 307, 308})
 CONTENT_RANGE: Final = re.compile(r"bytes[ =]([0-9]{1,18})-[0-9]{1,18}/(?:([0-9]{1,18})|\*)", re.IGNORECASE)
@@ -55,6 +70,14 @@ class Body:
     pieces: AsyncIterator[bytes]
 
 
+class Throttled(Retry):
+    """A server limits our requests. `seconds` is its Retry-After, or zero."""
+
+    def __init__(self, seconds: float, **details: object) -> None:
+        super().__init__(Reason.UNAVAILABLE, "the server of the training rows limits requests", **details)
+        self.seconds = seconds
+
+
 class _RangeFailedError(Exception):
     """The response to a request for a range is of no use, but the whole file may be."""
 
@@ -68,7 +91,6 @@ class HostClient:
     proxied: HttpClient  # it has no guard, because the user has chosen the proxy, which is usually private
     guard: AddressGuard
     stall_seconds: float
-    proxy_settings: Mapping[str, str] = field(repr=False)
     _allowed_hosts: set[str] = field(default_factory=set)
     _warnings: set[str] = field(default_factory=set)
 
@@ -138,7 +160,7 @@ class HostClient:
         if is_loopback(host):  # a proxy would reach its own machine
             return None
         try:
-            proxy = find_proxy(location, self.proxy_settings)
+            proxy = find_proxy(location)
         except UnusableProxyError as error:  # such as SOCKS, which is often set where a direct connection works too
             self.warn_once(f"{error}, so the hosted rows are requested without it.")
             return None
@@ -160,7 +182,45 @@ async def open_host_client(network: Network, stall_seconds: float) -> AsyncItera
         HttpClient(timeouts, guard=guard, tls=tls, decompresses=True) as redirected,
         HttpClient(timeouts, guard=None, tls=tls, decompresses=True) as proxied,
     ):
-        yield HostClient(linked, redirected, proxied, guard, stall_seconds, getproxies_environment())
+        yield HostClient(linked, redirected, proxied, guard, stall_seconds)
+
+
+async def retry(
+    attempt: Callable[[], Awaitable[T]], stall_seconds: float, has_advanced: Callable[[], bool] = lambda: False
+) -> T:
+    """Repeat a transfer with the HTTP client's backoff, and raise its last Retry if it has stopped advancing.
+
+    `HttpClient.request` cannot do this, because it neither streams nor resumes.
+    """
+    failures, seconds_trying, seconds_asked = 0, 0.0, 0.0
+    while True:
+        tried_at = get_time()
+        try:
+            return await attempt()
+        except Retry as error:
+            if has_advanced():
+                failures, seconds_trying, seconds_asked = 0, 0.0, 0.0
+            else:
+                failures += 1
+                seconds_trying += get_time() - tried_at
+            max_tries = MAX_THROTTLED_TRIES if isinstance(error, Throttled) else MAX_TRIES
+            if failures >= max_tries or seconds_trying >= MAX_STALLS * stall_seconds:
+                raise
+            delay = RETRY_BACKOFF.compute_delay(failures)
+            if isinstance(error, Throttled):
+                seconds_asked += error.seconds
+                delay = max(delay, error.seconds)
+                _accept_wait(error, delay, seconds_asked)
+        await sleep(delay)
+
+
+def _accept_wait(error: Throttled, delay: float, seconds_asked: float) -> None:
+    """Announce a long wait for a rate limit. Raises Retry if the server has asked for too much in total."""
+    if seconds_asked > MAX_WAIT_SECONDS:
+        why = f"{error.message}, and asks to wait for at least {ceil(error.seconds):,} more seconds"
+        raise Retry(error.reason, why, **error.details) from error
+    if delay >= ANNOUNCED_WAIT_SECONDS:
+        warn_user(f"The server of the training rows limits requests. Trying again in {ceil(delay)} seconds.")
 
 
 def reject_web_page(beginning: bytes, url: URL) -> None:
@@ -193,7 +253,7 @@ def _require_success(response: ClientResponse, has_range: bool, details: Mapping
 
 
 def _explain_status(status: int, headers: Mapping[str, str], details: Mapping[str, object]) -> ZarathustraError:
-    details, seconds = {**details, "status": status}, _read_retry_after(headers)
+    details, seconds = {**details, "status": status}, parse_retry_after(headers)
     if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED and "proxy" in details:
         return Invalid(Reason.UNAVAILABLE, NEEDS_CREDENTIALS, **details).with_own_remedy()
     is_transient = status in TRANSIENT_STATUSES or status >= HTTPStatus.INTERNAL_SERVER_ERROR
@@ -203,15 +263,6 @@ def _explain_status(status: int, headers: Mapping[str, str], details: Mapping[st
     failure = Retry if is_transient else Invalid
     sender = "the host or your proxy" if "proxy" in details else "the host"
     return failure(Reason.UNAVAILABLE, f"{sender} does not serve a file of the training rows", **details)
-
-
-def _read_retry_after(headers: Mapping[str, str]) -> float | None:
-    text, now = headers.get("Retry-After", ""), formatdate(usegmt=True)
-    # The server's own Date comes first, because the clocks may differ. HTTP's oldest date format has no time zone.
-    candidates = (
-        parse_retry_after(text + zone, date) for date in (headers.get("Date", ""), now) for zone in ("", " GMT")
-    )
-    return next((seconds for seconds in candidates if seconds is not None), None)
 
 
 def _explain_failure(error: HttpError, details: Mapping[str, object]) -> ZarathustraError:

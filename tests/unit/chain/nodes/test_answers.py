@@ -5,14 +5,12 @@ from typing import Any
 import pytest
 
 from zarathustra.chain.nodes.answers import (
-    MAX_RETRY_AFTER_S,
     Call,
     CallReverted,
     RateLimited,
     Refused,
     build_error,
     parse_response,
-    parse_retry_after,
     read_results,
 )
 from zarathustra.chain.nodes.endpoints import (
@@ -96,25 +94,6 @@ def test_insufficient_funds_error_is_recognized(message: str) -> None:
 )
 def test_limit_errors_are_classified_as_rate_limits_or_refusals(error: Any, kind: type[Retry]) -> None:
     assert type(build_error(error)) is kind
-
-
-@pytest.mark.parametrize(
-    ("text", "date", "seconds"),
-    [
-        ("30", "", 30.0),
-        ("0", "", 0.0),
-        ("99999999", "", MAX_RETRY_AFTER_S),
-        ("Wed, 21 Oct 2026 07:28:10 GMT", "Wed, 21 Oct 2026 07:28:00 GMT", 10.0),
-        ("Wed, 21 Oct 2026 07:28:10 GMT", "", None),
-        ("Wed, 21 Oct 2026 07:28:00 GMT", "Wed, 21 Oct 2026 07:28:10 GMT", 0.0),
-        ("Wed, 21 Oct 2026 07:28:10", "Wed, 21 Oct 2026 07:28:00 GMT", None),
-        (f"Wed, 21 Oct {'9' * 30} 07:28:10 GMT", "Wed, 21 Oct 2026 07:28:00 GMT", None),
-        ("soon", "Wed, 21 Oct 2026 07:28:00 GMT", None),
-        (None, "", None),
-    ],
-)
-def test_retry_after_number_or_date_is_parsed_to_seconds(text: str | None, date: str, seconds: float | None) -> None:
-    assert parse_retry_after(text, date) == seconds
 
 
 # ---- endpoints

@@ -7,8 +7,8 @@ import pytest
 from tests.kit.simulated_time import simulate
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.projects.hosted_retries import RetryPolicy, Throttled
-from zarathustra.system.http_client import RETRY_BACKOFF
+from zarathustra.sdk.projects.hosted_files import STALL_SECONDS, MinimumSpeed
+from zarathustra.sdk.projects.hosted_requests import Throttled, retry
 from zarathustra.system.loop_clock import get_time
 
 FAILURE = Retry(Reason.UNAVAILABLE, "cut")
@@ -26,7 +26,7 @@ async def run_failing(error, seconds, gained):
             raise error
 
     try:
-        await RetryPolicy(RETRY_BACKOFF, 60).run(attempt, lambda: tries * gained)
+        await retry(attempt, STALL_SECONDS, MinimumSpeed(lambda: tries * gained).has_advanced)
     except Retry:
         return False, get_time() - start
     return True, get_time() - start

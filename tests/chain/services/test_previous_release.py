@@ -30,7 +30,7 @@ from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import OperatorId
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.sdk.competitions.entrant.positions import list_tickets
 from zarathustra.sdk.competitions.host.invitations import invite
@@ -218,7 +218,7 @@ def prepare_releases(contest: Contest, anvil: Anvil) -> tuple[Programs, Programs
 
 def write_files(contest: Contest, rpc_url: str, relayer_url: str) -> None:
     folder, record = contest.folder, contest.market.record
-    file = NetworkFile((rpc_url,), "", record, (), PROCESSOR_ENGINES, formats=OPT_IN_FORMATS, relayers=(relayer_url,))
+    file = NetworkFile((rpc_url,), "", record, (), PROCESSOR_ENGINES, formats=KNOWN_FORMATS, relayers=(relayer_url,))
     save_network(file, folder / "network.json")
     (folder / "deployment.json").write_text(dump_record(record))
     (folder / "model.safetensors").write_bytes(MODEL)

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from tests.kit.chain.deployment import DEPLOYMENT
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.relaying.codec import encode
 from zarathustra.relaying.messages import CodeRequest, Digests, NameRequest, NoteRequest, TeamRequest
 from zarathustra.relaying.responses import BoardRow, Evidence, HistoryRow, Names, Offer, RankingRow, RelayerInfo
@@ -46,7 +46,7 @@ class FakeRelayer:
 async def serve_relayer(*projects: int) -> AsyncIterator[FakeRelayer]:
     """Serve a relayer that offers free entry to these competitions."""
     info = RelayerInfo(
-        DIGESTS.relayer, DEPLOYMENT.chain_id, False, tuple(map(ProjectId, projects)), formats=OPT_IN_FORMATS
+        DIGESTS.relayer, DEPLOYMENT.chain_id, False, tuple(map(ProjectId, projects)), formats=KNOWN_FORMATS
     )
     offers = {f"projects/{number}": Offer(registers=True, lends=True, has_leaderboard=True) for number in projects}
     relayer, app = FakeRelayer({"relayer": info, "names": Names(()), **offers}), web.Application()

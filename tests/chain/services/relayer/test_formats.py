@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES, MAX_TEST_SET_BYTES
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import RelayerInfo
 from zarathustra.runtime.uploads.manifest import Manifest
@@ -78,9 +78,9 @@ def report_formats(monkeypatch: pytest.MonkeyPatch, url: str, formats: tuple[str
 
 async def test_relayer_without_a_later_format_is_not_paid_and_comes_last_for_entrants(world, monkeypatch):
     old, new = await world.start_relayer(), await world.start_relayer()
-    later = (*OPT_IN_FORMATS, "evaluator/99")
+    later = (*KNOWN_FORMATS, "evaluator/99")
     report_formats(monkeypatch, new.url, later)
-    monkeypatch.setattr(relayer_views, "OPT_IN_FORMATS", later)
+    monkeypatch.setattr(relayer_views, "KNOWN_FORMATS", later)
     monkeypatch.setattr(ProjectSpec, "opt_in_formats", ["evaluator/99"])
     reader = world.list_on_network(old, new).open(0).reader
     plan = await plan_late_payments(reader, world.contest.owner.address, PROJECT, RelayerBudget(1, "1 ETH"))

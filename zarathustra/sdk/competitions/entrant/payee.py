@@ -32,8 +32,8 @@ UPGRADE_WARNING: Final = (
     "than 0.6.0, so the account's code could then void your entry."
 )
 KEY_WARNING: Final = (
-    "Keep your account's secret key until the prize has arrived. With contracts of 0.4.0, anybody can "
-    "have a prize paid to your account instead of your wallet."
+    "Keep your account's secret key until the prize has arrived. With contracts of 0.4.0, anybody can have a prize "
+    "paid to your account instead of your wallet."
 )
 
 

@@ -9,7 +9,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import (
     AccountStatus,
@@ -134,7 +134,7 @@ async def _fetch_format_objection(reader: Reader, project_id: ProjectId, info: R
 
     A relayer that lacks a later release's format still offers its services, and declines each model on arrival.
     """
-    if info.find_format_objection(OPT_IN_FORMATS):  # a current relayer costs no download
+    if info.find_format_objection(KNOWN_FORMATS):  # a current relayer costs no download
         with suppress(ZarathustraError):
             spec = await fetch_spec(reader, project_id, "architecture", "evaluator")
             return info.find_format_objection(spec.opt_in_formats)

@@ -91,7 +91,7 @@ class ProjectSpec:
     def has_raw_outputs(self) -> bool:
         """Whether a model for a Python evaluator is converted with its final sigmoid or softmax."""
         with suppress(Invalid):
-            return self.metadata.has_raw_outputs
+            return self.metadata.has_raw_outputs is True
         return False
 
     @cached_property

@@ -45,9 +45,10 @@ SOLVES_NOTHING: Final = (
     "Your baseline seems to solve nothing, so these checks cannot show that a better model would get a better score. "
     "Train it a little before you publish. Otherwise, the first and easiest steps also earn much of the reward."
 )
-LOGITS: Final = (
-    "A model's final sigmoid or softmax is undone, so your evaluator gets logits. If it expects the model's outputs, "
-    'add "rawOutputs": true to metadata.json, and convert the baseline again with `project init --python --model`.'
+UNDECLARED_OUTPUTS: Final = (
+    'metadata.json must say what evaluator.py gets from a model that ends in a sigmoid or softmax: "rawOutputs": true '
+    "for its probabilities, or false for logits. With true, convert such a baseline again with "
+    "`project init --python --model`"
 )
 
 
@@ -57,16 +58,17 @@ async def validate_soundness(
     """Check a project by its baseline's `runs`, which include that of `job`, and return any warnings.
 
     Raises Invalid(BAD_EVALUATOR) if the test data ignore the seed, a loss is negative, or the score ignores the model.
+    So it does if the metadata do not say whether a Python evaluator gets probabilities or logits from any model.
     Raises Invalid(BAD_TERMS) if not even a perfect model would win.
     """
     warnings, first, all_runs = [], runs[job.seed], list(runs.values())
     is_gated = terms.gate != ZERO_ADDRESS  # its tasks run on other data
     if spec.has_python_evaluator:
+        if spec.has_open_architecture and spec.metadata.has_raw_outputs is None:
+            raise Invalid(Reason.BAD_EVALUATOR, UNDECLARED_OUTPUTS)
         await _require_no_negative_losses(score, job, runs, spec)
         warnings += await _check_model_matters(score, job, first, spec)
         warnings += await check_durability(score, job, list(runs), spec)
-        if spec.has_open_architecture and not spec.metadata.has_raw_outputs:
-            warnings.append(LOGITS)
     if not is_gated:
         warnings += await _check_seeding(score, job, all_runs, spec)
         warnings += _check_terms(all_runs[:MAX_RUNS], spec, terms)

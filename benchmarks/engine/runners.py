@@ -20,7 +20,6 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.ops import compute_rotation_tables
-from zarathustra.scoring.model import build_with
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
 from zarathustra.scoring.onnx_export.ops import EXPORTERS, Exporter, Layer, add_network
 
@@ -47,11 +46,11 @@ def build_engine(batch: Batch) -> Runner:
     return lambda: np.hstack([lose(tokens[at].ravel()) for at, lose in graph.iter_token_losses(samples, vocabulary)])
 
 
-def build_torch(batch: Batch) -> Runner:
+def build_torch(batch: Batch, module: Any) -> Runner:
     torch.set_num_threads(1)
-    tensors = {name: torch.tensor(values) for name, values in batch.tensors.items()}
-    module: Any = build_with(batch.architecture, tensors, torch.float32)
-    x = torch.tensor(batch.x)
+    module.eval()
+    takes_tokens = any(taken.dtype == "int64" for taken in batch.architecture.takes)  # the graph's inputs are floats
+    x = torch.tensor(batch.x, dtype=torch.int64 if takes_tokens else None)
     if x.ndim == 4:
         module, x = module.to(memory_format=torch.channels_last), x.contiguous(memory_format=torch.channels_last)
 

@@ -30,9 +30,9 @@ def main(names: list[str]) -> None:
     print("model       samples   float32  ONNX Runtime   torch  float32/ORT  │ evaluation: samples  seconds  /forward")
     ratios = []
     for name in names or WORKLOADS:
-        job = WORKLOADS[name]()
+        job, module = WORKLOADS[name]()
         batch, total = load_batch(job, SAMPLES[name])
-        runners = {"float32": build_engine(batch), "torch": build_torch(batch)}
+        runners = {"float32": build_engine(batch), "torch": build_torch(batch, module)}
         runners |= {"plain": build_runtime(batch, is_fused=False), "fused": build_runtime(batch, is_fused=True)}
         seconds = measure_runners(runners)
         ours, runtime = seconds["float32"], min(seconds["plain"], seconds["fused"])

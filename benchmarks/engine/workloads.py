@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import torch
@@ -11,10 +11,10 @@ from safetensors.numpy import save
 
 from benchmarks.models.long_models import build_language
 from tools.paths import ROOT
+from zarathustra import from_module, to_torch
 from zarathustra.core.types import Seed
 from zarathustra.drafting.baselines.networks import build_random_parameters
 from zarathustra.formats.architecture import FLOAT32, FLOAT32_LARGE
-from zarathustra.legacy.torch_converter import from_adapted, from_torch
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.store.unixfs import compute_cid
 
@@ -23,24 +23,30 @@ SEED: Final = Seed(bytes(32))
 RANDOM: Final = np.random.default_rng(1)
 
 
-def build_mlp() -> ScoringJob:
+class Workload(NamedTuple):
+    job: ScoringJob
+    module: torch.nn.Module  # the same model in PyTorch
+
+
+def build_mlp() -> Workload:
     folder = ROOT / "examples" / "tabular"
     architecture = json.loads((folder / "architecture.json").read_bytes()) | {"engine": FLOAT32}
     evaluator = json.loads((folder / "evaluator.json").read_bytes()) | {"samples": 32_768}
     parameters = (folder / "initial.safetensors").read_bytes()
-    return ScoringJob(json.dumps(architecture).encode(), json.dumps(evaluator).encode(), parameters, ROUNDS, SEED)
+    job = ScoringJob(json.dumps(architecture).encode(), json.dumps(evaluator).encode(), parameters, ROUNDS, SEED)
+    return Workload(job, to_torch(job.architecture, parameters))
 
 
-def build_resnet() -> ScoringJob:
+def build_resnet() -> Workload:
     import timm
 
     model = timm.create_model("hf-hub:timm/resnet18.a1_in1k", pretrained=True)
-    files = from_torch(model, torch.zeros(1, 3, 224, 224), engine=FLOAT32)
+    files = from_module(model, torch.zeros(1, 3, 224, 224))
     images, labels = RANDOM.integers(4, size=(128, 3, 224, 224), dtype=np.uint8), RANDOM.integers(1000, size=128)
-    return _build_job(files, images, rows=128, labels=labels, metric="accuracy")
+    return Workload(_build_job(files, images, rows=128, labels=labels, metric="accuracy"), model)
 
 
-def build_minilm() -> ScoringJob:
+def build_minilm() -> Workload:
     from transformers import AutoModel
 
     class Sentence(torch.nn.Module):
@@ -51,24 +57,33 @@ def build_minilm() -> ScoringJob:
         def forward(self, tokens: torch.Tensor) -> Any:
             return self.bert(tokens).last_hidden_state.mean(dim=1)
 
-    files = from_torch(Sentence(), torch.zeros(1, 128, dtype=torch.int64), engine=FLOAT32)
+    model = Sentence()
+    files = from_module(model, torch.zeros(1, 128, dtype=torch.int64))
     tokens, embeddings = RANDOM.integers(30_000, size=(128, 128)), RANDOM.random((128, 384), np.float32)
-    return _build_job(files, tokens, rows=128, labels=embeddings, metric="mse")
+    return Workload(_build_job(files, tokens, rows=128, labels=embeddings, metric="mse"), model)
 
 
-def build_language_model() -> ScoringJob:
+def build_language_model() -> Workload:
     architecture = json.dumps(json.loads(build_language()) | {"engine": FLOAT32_LARGE}).encode()
     files = architecture, build_random_parameters(architecture, seed=1)
-    return _build_job(files, RANDOM.integers(1024, size=64 * 1024 + 1), rows=64)
+    return Workload(_build_job(files, RANDOM.integers(1024, size=64 * 1024 + 1), rows=64), to_torch(*files))
 
 
-def build_distilgpt2() -> ScoringJob:
+def build_distilgpt2() -> Workload:
     from transformers import AutoModelForCausalLM
 
-    model = AutoModelForCausalLM.from_pretrained("distilbert/distilgpt2").requires_grad_(requires_grad=False)
-    model.transformer.ln_f.requires_grad_()
-    files = from_adapted(model, torch.zeros(1, 128, dtype=torch.int64), engine=FLOAT32_LARGE)
-    return _build_job(files, RANDOM.integers(50_000, size=64 * 128 + 1), rows=64)
+    class Logits(torch.nn.Module):
+        def __init__(self) -> None:
+            super().__init__()
+            self.gpt = AutoModelForCausalLM.from_pretrained("distilbert/distilgpt2", dtype=torch.float32)
+            self.gpt.requires_grad_(requires_grad=False).transformer.ln_f.requires_grad_()
+
+        def forward(self, tokens: torch.Tensor) -> Any:
+            return self.gpt(tokens, use_cache=False).logits
+
+    model = Logits()
+    files = from_module(model, torch.zeros(1, 128, dtype=torch.int64))
+    return Workload(_build_job(files, RANDOM.integers(50_000, size=64 * 128 + 1), rows=64), model)
 
 
 def _build_job(
@@ -90,7 +105,7 @@ def _build_job(
     return ScoringJob(architecture, json.dumps(evaluator).encode(), parameters, ROUNDS, SEED, data, b"".join(base))
 
 
-WORKLOADS: Final[Mapping[str, Callable[[], ScoringJob]]] = {
+WORKLOADS: Final[Mapping[str, Callable[[], Workload]]] = {
     "mlp": build_mlp,
     "resnet18": build_resnet,
     "minilm": build_minilm,

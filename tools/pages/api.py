@@ -31,7 +31,7 @@ TOPICS: Final = {
     "Classes": "join Invitation Grade",
     "Training": "load_module load_champion generate_data generate_tasks ModuleRows OpenFolder encode_model "
     "Trial Measure",
-    "PyTorch models with a fixed architecture": ("from_torch from_adapted to_torch build_module save_parameters"),
+    "PyTorch models with a fixed architecture": "from_module to_torch build_module save_parameters",
     "Results": "Competition Phase Position Stage Leaderboards EntryList ListedEntry Progress Reward Step Outcome "
     "format_ether",
     "Predicting": "load_predictor Predictor Predictions",

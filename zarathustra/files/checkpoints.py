@@ -1,9 +1,8 @@
-"""Maps a torch checkpoint to the tensors of the architecture that `from_torch` made from the same module.
+"""Maps a torch checkpoint to the tensors of an `architecture/1` that describes the same module.
 
-The module calls a tensor `layer1.0.conv.weight`, and the architecture calls it `layer1_0_conv.weight`. The conversion
-also transforms some tensors. `from_torch` records the transformation as a suffix of the node's id, after checking that
-it reproduces the node's tensors. The id is the only place for this, because contributors have nothing but the
-architecture.
+The module calls a tensor `layer1.0.conv.weight`, and the architecture calls it `layer1_0_conv.weight`. Published
+architectures that were converted from a module also have transformed tensors. A suffix of the node's id names the
+transformation, because contributors have nothing but the architecture.
 """
 
 import re
@@ -24,7 +23,7 @@ TRANSPOSED: Final = "__T"  # the layer stores its weight as inputs × outputs
 FIRST_ROWS: Final = "__rows"  # the first rows of the layer's weight, as of a position embedding
 ATTENTION: Final = "__qkv"  # the layer is the output projection; query, key and value are its nearest neighbours
 TRANSPOSED_ATTENTION: Final = "__qkvT"
-COMPUTED: Final = "__computed"  # only `from_torch` can compute these tensors
+COMPUTED: Final = "__computed"  # no checkpoint of the original module has these tensors
 SUFFIXES: Final = (TRANSPOSED, FIRST_ROWS, ATTENTION, TRANSPOSED_ATTENTION, COMPUTED)
 
 # Name parts that peft adds in a module but leaves out of its files: the adapter's name and its wrappers.
@@ -67,7 +66,7 @@ def _restore_tied(checkpoint: "Checkpoint", nodes: list[Node]) -> tuple[Arrays, 
     if not found and nodes[0].id.endswith(COMPUTED):
         message = (
             "the conversion computed this node's tensors, so a checkpoint of the original module does not have them: "
-            "convert the trained module with `from_torch` or `from_adapted`, and use the parameters that it returns"
+            "train the module that `load_module` builds from the pulled project, and submit that"
         )
         raise Invalid(Reason.BAD_SHAPE, message, node=nodes[0].id)
     if not found:

@@ -119,18 +119,8 @@ def save_parameters(module: GraphModule) -> bytes:
 
     Uses float32, or 16 bits if the file would otherwise be too large.
     """
-    return _serialize_tensors(module, module.architecture.tensors, compute_parameters_limit(module.architecture))
-
-
-def save_base(module: GraphModule) -> bytes:
-    """Serialize the frozen weights as a base model file, in 16 bits if it would otherwise be too large."""
-    architecture = module.architecture
-    return _serialize_tensors(module, architecture.base_tensors, architecture.price.max_base_bytes)
-
-
-def _serialize_tensors(module: GraphModule, names: Iterable[str], max_bytes: int) -> bytes:
-    named = name_tensors(module)
-    tensors = {name: named[name].detach().cpu() for name in names}
+    named, max_bytes = name_tensors(module), compute_parameters_limit(module.architecture)
+    tensors = {name: named[name].detach().cpu() for name in module.architecture.tensors}
     dtype = torch.float32
     if 4 * sum(one.numel() for one in tensors.values()) > max_bytes - MAX_HEADER_BYTES:
         is_lossless = all(torch.equal(one.bfloat16().to(one.dtype), one) for one in tensors.values())

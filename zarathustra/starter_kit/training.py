@@ -33,11 +33,10 @@ from pathlib import Path
 import torch
 from torch.nn import functional
 
+from zarathustra import save_parameters, to_torch
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.model import build_module, load_tensors, save_parameters
 """
 
 HOLDOUT_IMPORTS: Final = """
@@ -48,13 +47,12 @@ from pathlib import Path
 import torch
 from torch.nn import functional
 
+from zarathustra import build_module, save_parameters, to_torch
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.formats.measures import describe_evaluator
-{metrics}from zarathustra.scoring.model import build_module, load_tensors, save_parameters
-"""
+{metrics}"""
 
 HOLDOUT_SETTINGS: Final = """
 WARMUP_STEPS = 50
@@ -80,8 +78,7 @@ def read(name):
 
 
 architecture = parse_architecture(read("architecture.json"))
-module = build_module(read("architecture.json"), read("base.safetensors"))
-load_tensors(module, parse_parameters(read("{champion}"), architecture.tensors))
+module = to_torch(read("architecture.json"), read("{champion}"), read("base.safetensors")).train()
 '''
 
 DRAWING: Final = '''
@@ -220,10 +217,7 @@ def list_steps(spec: ProjectSpec, champion: str) -> Sequence[Step]:
     drawing = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
     return (
         build_import_step("torch", "evaluation", DECLARED_IMPORTS),
-        Step(
-            "Start from the champion. Delete the last line to start from random weights.",
-            LOADING.format(champion=champion),
-        ),
+        Step("Start from the champion.", LOADING.format(champion=champion)),
         Step("Train on the same kind of samples as you are scored on.", drawing),
         Step("Train, and write the file to submit.", TRAINING.format(model=MODEL)),
     )

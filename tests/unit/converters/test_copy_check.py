@@ -263,7 +263,7 @@ CREATIONS = {
     "generate": create_continuous,
     "evaluate": lambda module, folder: create_continuous(module, folder, EVALUATE, None),
     "open architecture": import_into_open_project,
-    "from_torch": lambda module, _folder: zarathustra.from_torch(module, ROWS, engine="float32"),
+    "from_module": lambda module, _folder: zarathustra.from_module(module, ROWS),
 }
 
 

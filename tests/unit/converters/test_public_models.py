@@ -11,12 +11,10 @@ from torch import Tensor
 from torch.nn import functional
 
 from tests.kit.paths import ROOT
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
 from zarathustra.files.weights import encode_model, fit_parameters
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import Effort, validate_budget
-from zarathustra.legacy.torch_converter import from_torch, to_torch
+from zarathustra.scoring.equivalent import to_torch
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.templates.folders import create_project
 
@@ -57,25 +55,11 @@ def test_public_model_from_the_guide_starts_a_project_with_the_same_outputs(
     inputs = read()
     with torch.no_grad():
         expected = names["model"].eval()(inputs)
-        converted = to_torch(artefacts.architecture, artefacts.parameters)
+        converted = to_torch(artefacts.architecture, artefacts.parameters, artefacts.base)
         torch.testing.assert_close(converted(inputs), expected, atol=1e-5, rtol=1e-4)
     assert expected.std() > 0
     validate_budget(parse_architecture(artefacts.architecture), Effort(samples=256, rounds=16))
 
-    checkpoint, parsed = encode_model(names["model"]), converted.architecture
-    if program is SENTENCES:  # BERT's LayerNorm epsilon differs, so it is converted to constants
-        with pytest.raises(Invalid, match="convert the trained module"):
-            fit_parameters(checkpoint, parsed)
-        return
-    restored = to_torch(artefacts.architecture, fit_parameters(checkpoint, parsed))
+    submitted = fit_parameters(encode_model(names["model"]), converted.architecture)
+    restored = to_torch(artefacts.architecture, submitted, artefacts.base)
     torch.testing.assert_close(restored(inputs).detach(), expected, atol=1e-4, rtol=1e-4)
-
-
-def test_oversized_public_model_is_rejected_naming_its_largest_part() -> None:
-    from transformers import AutoConfig, AutoModelForCausalLM
-
-    model = AutoModelForCausalLM.from_config(AutoConfig.from_pretrained("distilbert/distilgpt2"))
-    with pytest.raises(Invalid, match="too many parameters: use a smaller model") as caught:
-        from_torch(model, torch.zeros(1, 8, dtype=torch.int64))
-    assert caught.value.reason is Reason.TOO_EXPENSIVE
-    assert caught.value.details["module"] in {"transformer.wte", "lm_head"}  # they share their weights

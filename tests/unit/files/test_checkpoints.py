@@ -2,7 +2,6 @@
 
 import argparse
 import copy
-import json
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -15,12 +14,11 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
+from tests.kit.first_converter import load_converted, read_saved
 from zarathustra.core.errors import Invalid
 from zarathustra.files.weights import encode_model, fit_parameters
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.legacy.torch_converter import from_adapted, from_torch, to_torch
-
-pytestmark = pytest.mark.filterwarnings("ignore:.*zarathustra.create_continuous")
+from zarathustra.scoring.equivalent import to_torch
 
 WIDTH = 8
 X = torch.randn(4, 5, WIDTH, generator=torch.Generator().manual_seed(0))
@@ -137,7 +135,7 @@ COMPUTED: Mapping[str, Callable[[], nn.Module]] = {
 def test_state_dict_of_the_trained_original_loads_as_the_same_model(kind: str) -> None:
     torch.manual_seed(0)
     module = READABLE[kind]()
-    converted, trained = from_torch(module, X), train(module)
+    converted, trained = load_converted(kind), train(module)
     assert_same_model(converted, trained.state_dict(), trained)
     assert_same_model(converted, {f"module.{name}": one for name, one in trained.state_dict().items()}, trained)
 
@@ -146,46 +144,39 @@ def test_state_dict_of_the_trained_original_loads_as_the_same_model(kind: str) -
 def test_checkpoint_needing_derived_tensors_is_rejected_with_working_advice(kind: str) -> None:
     torch.manual_seed(0)
     module = COMPUTED[kind]()
-    converted, trained = from_torch(module, X), train(module)
-    with pytest.raises(Invalid, match="convert the trained module"):
+    converted, trained = load_converted(kind), train(module)
+    with pytest.raises(Invalid, match="train the module that `load_module` builds"):
         assert_same_model(converted, trained.state_dict(), trained)
 
-    architecture, parameters = from_torch(trained, X)
-    assert architecture == converted[0]
-    own = {f"module.{name}": one for name, one in safetensors.torch.load(parameters).items()}
-    assert_same_model(converted, own, trained)
+    equivalent = train(to_torch(*converted))
+    assert_same_model(converted, equivalent, equivalent)
+    weights = safetensors.torch.load(encode_model(equivalent))
+    assert_same_model(converted, {f"module.{name}": one for name, one in weights.items()}, equivalent)
 
 
 def test_tensors_without_a_layer_name_are_also_transposed() -> None:
     trained = train(Conv1D())
-    assert_same_model(from_torch(Conv1D(), X), trained.state_dict(), trained)
+    assert_same_model(load_converted("no layer name"), trained.state_dict(), trained)
 
 
 def test_names_longer_than_a_node_id_are_matched_by_suffix() -> None:
     name = "a_block_with_a_very_long_name_" * 3
     module = Net(lambda self, x: getattr(self, name)(x), **{name: nn.Sequential(Conv1D(), Conv1D())})
     trained = train(module)
-    assert_same_model(from_torch(module, X), trained.state_dict(), trained)
+    assert_same_model(load_converted("long names"), trained.state_dict(), trained)
 
 
 @pytest.mark.parametrize("adapter", ["default", "my_task"])
 def test_peft_adapter_checkpoint_loads_as_the_same_model(adapter: str, tmp_path: Path) -> None:
     module = Net(lambda self, x: self.v(self.q(x)), q=build_lora(adapter), v=build_lora(adapter))
-    converted, trained = from_adapted(module, X), train(module)
+    module.load_state_dict(safetensors.torch.load(read_saved(f"adapter {adapter}", "original.safetensors")))
+    converted, trained = load_converted(f"adapter {adapter}"), train(module)
     state = {name.replace(f".{adapter}.", "."): one for name, one in trained.state_dict().items() if "lora" in name}
     saved = {f"base_model.model.{name}": one for name, one in state.items()}
     safetensors.torch.save_file(saved, tmp_path / "adapter_model.safetensors")
 
     assert_same_model(converted, tmp_path, trained)
     assert_same_model(converted, trained.state_dict(), trained)
-
-
-def test_trainable_tensors_derived_during_conversion_are_not_frozen() -> None:
-    module = nn.Sequential(build_fused(linear), nn.BatchNorm1d(5), linear()).requires_grad_(False)
-    module.get_submodule("0.1.c_attn").requires_grad_(True)
-    module[1].requires_grad_(True)
-    frozen = json.loads(from_adapted(module, X)[0])["base"]["nodes"]
-    assert frozen == ["_0_0_c_proj__qkv", "_2"]
 
 
 TWO_LAYERS = nn.Sequential(linear(bias=False), nn.Tanh(), linear(3))
@@ -208,19 +199,19 @@ RANDOM_STATE = {"torch": torch.get_rng_state(), "numpy": np.random.RandomState(0
 def test_extra_checkpoint_entries_are_ignored(wrap: Callable[[State], object], tmp_path: Path) -> None:
     trained = train(TWO_LAYERS)
     torch.save(wrap(trained.state_dict()), tmp_path / "last.pt")
-    assert_same_model(from_torch(TWO_LAYERS, X), tmp_path / "last.pt", trained)
+    assert_same_model(load_converted("two layers"), tmp_path / "last.pt", trained)
 
 
 @pytest.mark.parametrize("name", ["0.bias", "3.weight", "0.lora_A.weight", "scale", "metric_head.weight"])
 def test_tensor_missing_from_the_architecture_is_rejected_by_name(name: str) -> None:
     extra = torch.ones((3, 3) if name.endswith("weight") else (WIDTH,))
     with pytest.raises(Invalid, match=f"architecture lacks.*{name}"):
-        assert_same_model(from_torch(TWO_LAYERS, X), TWO_LAYERS.state_dict() | {name: extra}, TWO_LAYERS)
+        assert_same_model(load_converted("two layers"), TWO_LAYERS.state_dict() | {name: extra}, TWO_LAYERS)
 
 
 def test_tied_weights_load_under_either_name_and_must_agree() -> None:
     module = build_tied()
-    converted, state = from_torch(module, X), module.state_dict()
+    converted, state = load_converted("tied"), module.state_dict()
     assert_same_model(converted, {"2.weight": state["2.weight"]}, module)
     with pytest.raises(Invalid, match="ties weights that differ"):
         assert_same_model(converted, state | {"2.weight": state["2.weight"] + 1}, module)
@@ -238,5 +229,5 @@ class Touch:
 
 def test_function_referenced_by_a_checkpoint_is_not_called(tmp_path: Path) -> None:
     torch.save({"model": TWO_LAYERS.state_dict(), "note": Touch(tmp_path / "called")}, tmp_path / "last.pt")
-    assert_same_model(from_torch(TWO_LAYERS, X), tmp_path / "last.pt", TWO_LAYERS)
+    assert_same_model(load_converted("two layers"), tmp_path / "last.pt", TWO_LAYERS)
     assert not (tmp_path / "called").exists()

@@ -142,7 +142,7 @@ def test_half_precision_tensors_are_encoded_exactly(dtype: torch.dtype) -> None:
         np.testing.assert_array_equal(values, halves[name].float().numpy())
 
 
-def test_dotted_names_are_mapped_to_the_from_torch_names() -> None:
+def test_dotted_names_are_mapped_to_node_ids() -> None:
     parsed = parse_architecture(
         architecture(
             [

@@ -9,7 +9,7 @@ from torch import nn
 from torch.nn import functional as F  # noqa: N812
 
 from tests.kit.research_modules import MODULES, Net
-from zarathustra import Invalid, from_torch
+from zarathustra import Invalid
 from zarathustra.converters.modules import convert_module
 
 BATCH = torch.linspace(-1, 1, 12).reshape(3, 4)
@@ -90,14 +90,3 @@ def test_conversion_is_repeatable_and_changes_neither_the_module_nor_the_random_
 
     assert module.training
     torch.testing.assert_close((dict(module.state_dict()), torch.get_rng_state()), (state, seed), rtol=0, atol=0)
-
-
-@pytest.mark.parametrize(
-    ("forward", "message"),
-    [(lambda m, x: 10 * m.layer(x).tanh(), "contributors can change"), (lambda m, x: m.layer(x)[:, 0], "broadcast")],
-)
-def test_from_torch_warns_of_what_it_changes(forward, message):
-    with pytest.warns(UserWarning, match=f"{message}.*zarathustra.create_continuous") as caught:
-        from_torch(Net(forward, layer=nn.Linear(4, 1)), BATCH, engine="float32")
-
-    assert [one.filename for one in caught] == [__file__]

@@ -72,9 +72,14 @@ def test_exports_import_without_extras_and_name_the_missing_extra() -> None:
 
 
 def test_torch_function_names_its_extra_when_called_without_torch() -> None:
-    program = "import sys; sys.modules['torch'] = None; from zarathustra import from_torch; from_torch(None, None)"
+    program = "import sys; sys.modules['torch'] = None; from zarathustra import from_module; from_module(None, None)"
     ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S603
-    assert f"from_torch needs torch: {build_install_hint('evaluation')}" in ended.stderr
+    assert f"from_module needs torch: {build_install_hint('evaluation')}" in ended.stderr
+
+
+def test_importing_the_sdk_does_not_load_torch() -> None:
+    program = "import sys, zarathustra.sdk, zarathustra.sdk.publishing.owner; sys.exit('torch' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=False).returncode == 0  # noqa: S603
 
 
 def test_logs_go_to_the_host_application_handlers_not_stdout() -> None:

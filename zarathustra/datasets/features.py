@@ -28,14 +28,12 @@ Rows = NDArray[np.int64]  # row numbers
 class Features:
     """Encoded training rows. `inputs` is rows × features or tokens, or rows × channels × height × width.
 
-    `targets` holds class indices or the encoded target. `meanings` describe each column's encoding, and `notes`
-    tell the owner what was done to the data.
+    `targets` holds class indices or the encoded target. `notes` tell the owner what was done to the data.
     """
 
     inputs: Array
     targets: Array
     classes: Sequence[str]
-    meanings: Mapping[str, str]
     notes: Mapping[str, str]
     preprocessing: Supervised | None = None
 
@@ -45,7 +43,6 @@ class EncodingOptions:
     """The options of `fit_features`, as a kind of data gets them."""
 
     counters: set[str]  # the columns that number the rows
-    is_competition: bool
     is_raw: bool
     time: str | None
     extra_bytes: int

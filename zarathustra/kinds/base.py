@@ -170,10 +170,6 @@ class RowKind(Kind[S_co], ABC):
         """Complete the sentence "Predict the target from …"."""
 
     @abstractmethod
-    def describe_columns(self) -> dict[str, str]:
-        """Describe each input column's encoding."""
-
-    @abstractmethod
     def read_inputs(self, rows: Any) -> Inputs:
         """Read the argument of `Predictor.predict`. Raises Invalid."""
 

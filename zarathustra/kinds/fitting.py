@@ -4,8 +4,6 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-import numpy as np
-
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.datasets.categories import compare_spellings, list_categories
@@ -15,10 +13,7 @@ from zarathustra.datasets.features import (
     Features,
     Rows,
     compute_mean_and_std,
-    drop_columns,
-    find_labelled_rows,
     format_count,
-    is_classification,
     is_row_number,
     take_rows,
 )
@@ -36,17 +31,7 @@ from zarathustra.formats.preprocessing import (
 from zarathustra.kinds.registry import ROW_KINDS, get_kind
 
 MAX_CLASSES: Final = 1_000
-MAX_SHOWN: Final = 12  # classes listed in a description
 PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
-
-
-def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
-    """Encode all labelled rows, shuffled. `has_classes`: treat a numeric target as class labels.
-
-    Raises Invalid(BAD_DATA) if nothing can be learned from the table.
-    """
-    rows = np.random.default_rng(0).permutation(find_labelled_rows(table))  # a table may be sorted by its target
-    return fit_features(drop_columns(table, dropped), rows, has_classes=is_classification(table, forced=has_classes))
 
 
 def fit_features(
@@ -54,7 +39,6 @@ def fit_features(
     rows: Rows,
     *,
     has_classes: bool,
-    is_competition: bool = False,
     is_raw: bool = False,
     time: str | None = None,
     extra_bytes: int = 0,
@@ -62,7 +46,7 @@ def fit_features(
 ) -> Features:
     """Fit the preprocessing on the given rows only, and encode them. If they exceed the size limit, the last are used.
 
-    For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
+    A column with many categories keeps its frequent ones, and extreme inputs are clipped, because one typo
     in a hidden row could otherwise decide the score. With `is_raw`, columns are not scaled, imputed or one-hot encoded,
     because submitted models do their own preprocessing. `time` names the column by which the rows are split, and
     `extra_bytes` is what the data set stores for a row besides its inputs and its target. Sentences are encoded with
@@ -77,7 +61,7 @@ def fit_features(
     counters = {
         name for name, values in table.columns.items() if name not in meaningful and is_row_number(name, values)
     }
-    rules = EncodingOptions(counters, is_competition, is_raw, time, extra_bytes, tokenizer)
+    rules = EncodingOptions(counters, is_raw, time, extra_bytes, tokenizer)
     kept = rows
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
         kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
@@ -92,8 +76,7 @@ def fit_features(
         notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
     columns = {name: values[-most:] for name, values in columns.items()}
     inputs, targets = apply_preprocessing(fitted, columns), encode_target(fitted, columns[table.target])
-    meanings = {**get_kind(fitted).describe_columns(), target.name: _describe_target(fitted.target)}
-    return Features(inputs, targets, list(target.classes), meanings, notes, fitted)
+    return Features(inputs, targets, list(target.classes), notes, fitted)
 
 
 def _count_max_rows(table: Table, probe: Rows, rules: EncodingOptions) -> int:
@@ -134,12 +117,3 @@ def _fit_target(name: str, values: Array, *, has_classes: bool) -> Target:
     if len(classes) > MAX_CLASSES:
         raise refuse(f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES)
     return Target(name, classes) if has_classes else Target(name, (), *compute_mean_and_std(name, values))
-
-
-def _describe_target(target: Target) -> str:
-    if target == Target(target.name):
-        return "number, in its own unit"
-    if not target.classes:
-        return f"(value − {target.mean:.6g}) / {target.scale:.6g}"
-    shown = ", ".join(f"{number} = {name}" for number, name in enumerate(target.classes[:MAX_SHOWN]))
-    return shown + (f", … {len(target.classes)} classes" if len(target.classes) > MAX_SHOWN else "")

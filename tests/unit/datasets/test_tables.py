@@ -9,9 +9,9 @@ import pytest
 from PIL import Image
 from pyarrow import parquet
 
+from tests.kit.features import build_features
 from zarathustra.core.errors import Invalid
 from zarathustra.datasets.features import Features
-from zarathustra.kinds.fitting import build_features
 from zarathustra.kinds.loading import load_table
 
 ROWS = 400
@@ -36,7 +36,7 @@ def test_plain_table_is_standardized_and_one_hot_encoded(tmp_path: Path) -> None
     assert found.inputs.shape == (ROWS, 4)  # the size and three one-hot areas
     np.testing.assert_allclose([found.targets.mean(), found.targets.std()], [0, 1], atol=1e-5)
     assert found.notes == {"left out": "id (row numbers)"}
-    assert found.meanings["area"] == "one-hot for east, north, south"
+    assert found.preprocessing.columns[1].categories == ("east", "north", "south")
 
 
 @pytest.mark.parametrize(
@@ -81,8 +81,8 @@ def test_ambiguous_or_invalid_values_are_rejected_with_the_line_number(tmp_path:
 
 def test_ambiguous_values_are_resolved_by_an_option(tmp_path: Path) -> None:
     content = "a;price\n1.234;1\n2.345;2\n3.456;4\n"
-    scales = [read(tmp_path, content, decimal=mark).meanings["a"] for mark in ".,"]
-    assert scales == ["(value − 2.345) / 0.907128", "(value − 2345) / 907.128"]
+    means = [read(tmp_path, content, decimal=mark).preprocessing.columns[0].mean for mark in ".,"]
+    assert means == pytest.approx([2.345, 2345])
 
 
 def test_missing_values_and_useless_columns_are_reported(tmp_path: Path) -> None:

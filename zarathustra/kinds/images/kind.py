@@ -83,9 +83,6 @@ class ImageKind(MediaKind[ImagePreprocessing]):
         channels, height, width = self.fitted.shape
         return f"{'greyscale' if channels == 1 else 'colour'} images of {width} × {height} pixels"
 
-    def describe_columns(self) -> dict[str, str]:
-        return {self.fitted.name: "pixels from 0 to 255" if self.fitted.is_raw else "pixels scaled from 0 to 1"}
-
     def read_inputs(self, rows: Any) -> Inputs:
         from zarathustra.kinds.images.inputs import read_images
 

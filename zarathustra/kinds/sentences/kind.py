@@ -84,9 +84,6 @@ class SentenceKind(MediaKind[SentencePreprocessing]):
     def describe_inputs(self, shape: Sequence[int]) -> str:
         return f"the text in {self.fitted.name}, as {self.fitted.length} tokens"
 
-    def describe_columns(self) -> dict[str, str]:
-        return {self.fitted.name: f"{self.fitted.length} token ids"}
-
     def read_inputs(self, rows: Any) -> Inputs:
         from zarathustra.kinds.sentences.inputs import read_sentences
 

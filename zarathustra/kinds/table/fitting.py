@@ -31,7 +31,6 @@ from zarathustra.datasets.features import (
 from zarathustra.datasets.tables.table import Table, refuse
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import (
-    DATE_ORIGIN,
     Array,
     CategoryColumn,
     Column,
@@ -82,11 +81,11 @@ def fit_table(table: Table, inputs: Columns, target: Target, rules: EncodingOpti
 def _fit_any_column(name: str, values: Array, date_order: str | None, rules: EncodingOptions) -> Sequence[Column] | str:
     """Return the input elements of a column, or the reason for leaving it out."""
     if date_order is None:
-        return _fit_raw_column(name, values, rules) if rules.is_raw else _fit_column(name, values, rules)
+        return _fit_raw_column(name, values, rules) if rules.is_raw else _fit_column(name, values)
     if not _varies(values, counts_missing=rules.is_raw):
         return "constant"
     if not rules.is_raw:
-        return [replace(_fit_number(name, values, rules), date_order=date_order)]
+        return [replace(_fit_number(name, values), date_order=date_order)]
     day = RawColumn(name, date_order=date_order, part="day")
     return [day, replace(day, part="second")] if (split_dates(values)[1] > 0).any() else [day]
 
@@ -137,15 +136,15 @@ def _fit_raw_column(name: str, values: Array, rules: EncodingOptions) -> Sequenc
     return [RawColumn(name, categories)]
 
 
-def _fit_column(name: str, values: Array, rules: EncodingOptions) -> Sequence[NumberColumn | CategoryColumn] | str:
+def _fit_column(name: str, values: Array) -> Sequence[NumberColumn | CategoryColumn] | str:
     """Return the encoding of a column, or the reason for leaving it out."""
     if values.ndim > 1:
-        return [replace(_fit_number(name, values[:, index], rules), index=index) for index in range(values.shape[1])]
+        return [replace(_fit_number(name, values[:, index]), index=index) for index in range(values.shape[1])]
     if values.dtype != object:
-        return [_fit_number(name, values, rules)] if _varies(values, counts_missing=False) else "constant"
+        return [_fit_number(name, values)] if _varies(values, counts_missing=False) else "constant"
     known = values[is_present(values)]
     categories = list_input_categories(known)
-    if len(categories) > MAX_VALUES and rules.is_competition:
+    if len(categories) > MAX_VALUES:
         sizes = np.bincount(match_categories(categories, known))
         frequent = [one for one in np.argsort(-sizes, kind="stable")[:MAX_FREQUENT] if sizes[one] >= MIN_FREQUENCY]
         if 2 * sizes[frequent].sum() >= len(known):  # otherwise it is free text or an id
@@ -157,33 +156,14 @@ def _fit_column(name: str, values: Array, rules: EncodingOptions) -> Sequence[Nu
     return [CategoryColumn(name, categories)]
 
 
-def _fit_number(name: str, values: Array, rules: EncodingOptions) -> NumberColumn:
+def _fit_number(name: str, values: Array) -> NumberColumn:
     values = values.astype(np.float64, copy=False)
     is_known = np.isfinite(values)
     median = float(np.median(values[is_known])) if is_known.any() else 0.0
     filled = np.where(is_known, values, median)
     mean, scale = compute_mean_and_std(name, filled)
-    reach = np.quantile(np.abs(filled - mean), UNCLIPPED if rules.is_competition else 1)
+    reach = np.quantile(np.abs(filled - mean), UNCLIPPED)
     return NumberColumn(name, median, mean, scale, float(max(MIN_LIMIT, ceil(reach / scale))))
-
-
-def describe_column(column: Column) -> str:
-    if isinstance(column, RawColumn):
-        return _describe_raw_column(column)
-    if isinstance(column, CategoryColumn):
-        return "one-hot for " + ", ".join(column.categories)
-    if column.index is not None:
-        return f"{column.index + 1} standardized numbers"  # the last position's description replaces the others
-    value = "value" if column.date_order is None else f"days since {DATE_ORIGIN}"
-    return f"({value} − {column.mean:.6g}) / {column.scale:.6g}"
-
-
-def _describe_raw_column(column: RawColumn) -> str:
-    if column.categories:
-        return f"category ({len(column.categories):,})"
-    if column.index is not None:
-        return f"{column.index + 1} numbers"
-    return "number" if column.date_order is None else "date and time" if column.part == "second" else "date"
 
 
 def add_categories(column: RawColumn, values: Array) -> RawColumn:

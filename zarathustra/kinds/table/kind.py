@@ -77,11 +77,6 @@ class TableKind(RowKind[Tabular]):
         seconds = sum(one.part == "second" for one in self._raw.columns) if self._raw else 0
         return super().describe_inputs([shape[0] - seconds])
 
-    def describe_columns(self) -> dict[str, str]:
-        from zarathustra.kinds.table.fitting import describe_column
-
-        return {column.name: describe_column(column) for column in self.fitted.columns}
-
     def describe_unseen(self, columns: Columns) -> dict[str, str]:
         from zarathustra.datasets.features import format_count
 

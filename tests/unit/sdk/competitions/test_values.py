@@ -7,10 +7,11 @@ import pandas as pd
 import pytest
 from PIL import Image
 
+from tests.kit.features import build_features
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import encode_preprocessing, parse_preprocessing
-from zarathustra.kinds.fitting import build_features, fit_features
+from zarathustra.kinds.fitting import fit_features
 from zarathustra.kinds.loading import load_table
 
 pytest_plugins = ["tests.kit.short_boosting"]

@@ -108,7 +108,6 @@ def _lay_out(table: Table, keys: Array | None, split: Split, options: Options, t
         drop_columns(table, labels),
         split.public,
         has_classes=options.has_classes,
-        is_competition=True,
         is_raw=not options.is_fixed,
         time=next((name for name in table.columns if fold_name(name) == fold_name(options.time or "")), None),
         extra_bytes=4 * (len(labels) + 1 if options.group else len(labels)),

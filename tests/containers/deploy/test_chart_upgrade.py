@@ -1,22 +1,19 @@
 """Tests upgrades of networks that were installed with the chart and the image of an earlier release."""
 
 import json
-from dataclasses import replace
 from pathlib import Path
 
-from devnet.contributor import open_account
-from devnet.demo import TERMS
-from tests.kit.containers.release import ATTEMPT_BLOCKS, NAME, build_image, deploy, forward, kubectl, open_namespace
+from tests.kit.containers.release import NAME, build_image, deploy, forward, kubectl, open_namespace
 from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run, wait_until_empty
 from tests.kit.containers.website import fetch_page
 from tests.kit.helm import CHART
-from tests.kit.line_project import build_artefacts
 from tests.kit.paths import ROOT
+from tests.kit.released_code import LAST_RELEASE
 from zarathustra.formats.versions import KNOWN_FORMATS
-from zarathustra.sdk.publishing.owner import publish_project
 
-RELEASE_0_2, RELEASE_0_7, RELEASE_0_9 = "c10bc50", "68ced7b9", "ffc97245"
+RELEASE_0_2 = "c10bc50"  # its test network keeps its chain on anvil's disk
 PREVIOUS_TAG = f"{IMAGE_TAG}-previous"
+NO_CONTRIBUTOR = "--set=testnet.contributor=false"
 NO_RELAYER = "--set=services.relayer.enabled=false"  # the contracts of 0.2.0 have no competitions
 # By default, the chart of 0.2.0 uses the image with torch and requests more than two cores.
 VALUES_0_2 = (
@@ -27,37 +24,18 @@ VALUES_0_2 = (
 )
 
 
-async def test_rolling_upgrade_from_0_2_loses_no_vote(tmp_path: Path) -> None:
+async def test_rolling_upgrade_from_the_previous_release_loses_no_vote(tmp_path: Path) -> None:
     with open_namespace(tmp_path, "--upgraded") as release:
         build_image()
-        deploy(*VALUES_0_2, chart=build_release(RELEASE_0_2, tmp_path))
+        deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", NO_CONTRIBUTOR, chart=build_release(LAST_RELEASE, tmp_path))
         await release.pay_during(upgrade_in_turn)
         await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
 
 
-async def test_upgrade_from_0_7_with_reused_values_enables_and_announces_new_formats(tmp_path: Path) -> None:
-    with_goal = build_artefacts()
+async def test_upgrade_with_reused_values_keeps_its_disks_and_announces_new_formats(tmp_path: Path) -> None:
     with open_namespace(tmp_path, "--upgraded") as release:
         build_image()
-        deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", chart=build_release(RELEASE_0_7, tmp_path))
-        assert "evaluator/7" not in release.read_network().formats
-
-        options = ("--reuse-values", f"--set=images.runtime.tag={IMAGE_TAG}", "--wait", "--timeout=15m")
-        await release.pay_during(lambda: run("helm", "upgrade", NAME, CHART, *options))
-
-        with forward(f"service/{NAME}-portal", 9100, local=9107):
-            wait_until_empty(lambda: not fetch_page("/network.json"), deadline_s=120)
-            assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(KNOWN_FORMATS)
-        async with open_account(release.read_network(), "test owner") as owner:
-            await publish_project(owner, with_goal, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
-        await release.wait_until_settled()
-
-
-async def test_upgrade_from_0_9_with_reused_values_keeps_its_disks_and_loses_no_vote(tmp_path: Path) -> None:
-    with open_namespace(tmp_path, "--upgraded") as release:
-        build_image()
-        previous = (f"--set=images.runtime.tag={PREVIOUS_TAG}", "--set=testnet.contributor=false")
-        deploy(*previous, chart=build_release(RELEASE_0_9, tmp_path))
+        deploy(f"--set=images.runtime.tag={PREVIOUS_TAG}", NO_CONTRIBUTOR, chart=build_release(LAST_RELEASE, tmp_path))
         disks = list_disks()
         assert disks
 
@@ -66,8 +44,24 @@ async def test_upgrade_from_0_9_with_reused_values_keeps_its_disks_and_loses_no_
 
         assert list_disks() == disks
         wait_until_empty(lambda: set(KNOWN_FORMATS) - set(release.read_network().formats), deadline_s=300)
+        with forward(f"service/{NAME}-portal", 9100, local=9107):
+            wait_until_empty(lambda: not fetch_page("/network.json"), deadline_s=120)
+            assert set(json.loads(fetch_page("/network.json"))["formats"]) == set(KNOWN_FORMATS)
         run("helm", "test", NAME, "--timeout=15m")
         run("helm", "rollback", NAME, "2")  # the current revision, whose hook must accept the deployment file
+
+
+async def test_idle_network_of_0_2_keeps_its_disks_and_pays_after_an_upgrade(tmp_path: Path) -> None:
+    with open_namespace(tmp_path, "--upgraded") as release:
+        build_image()
+        deploy(*VALUES_0_2, chart=build_release(RELEASE_0_2, tmp_path))
+        disks = list_disks()
+        assert disks
+
+        deploy(NO_RELAYER, NO_CONTRIBUTOR, "--wait-for-jobs")
+
+        assert list_disks() >= disks
+        await release.pay_during(lambda: run("helm", "test", NAME, "--timeout=15m"))
 
 
 def list_disks() -> set[str]:
@@ -84,9 +78,5 @@ def build_release(commit: str, folder: Path) -> Path:
 
 def upgrade_in_turn() -> None:
     for waiting in ((1, 2, 3), (2, 3), (3,)):
-        deploy(
-            NO_RELAYER,
-            "--set=testnet.contributor=false",
-            *(f"--set=operators.{one}.tag={PREVIOUS_TAG}" for one in waiting),
-        )
-    deploy(NO_RELAYER, "--wait-for-jobs")
+        deploy(NO_CONTRIBUTOR, *(f"--set=operators.{one}.tag={PREVIOUS_TAG}" for one in waiting))
+    deploy("--wait-for-jobs")

@@ -19,7 +19,7 @@ from tests.kit.waiting import until
 
 pytestmark = pytest.mark.slow
 
-PREVIOUS_RELEASE = "d67618dc"  # 0.5.0
+OLD_CHART = "d67618dc"  # of 0.5.0, whose disks and immutable fields existing networks still have
 VALUES = {
     "operator": {"gateway": {"domain": GATEWAY_DOMAIN, **HTTP_ROUTE}},
     "website": {"website": {"domain": WEBSITE_DOMAIN, **INGRESS}},
@@ -65,8 +65,8 @@ async def test_chart_installs_and_upgrades_without_drift(preset: str, server_sid
 
 
 @pytest.mark.parametrize("preset", VALUES)
-async def test_previous_release_upgrades(preset: str, tmp_path: Path) -> None:
-    run("git", "archive", f"--output={tmp_path}/old.zip", f"{PREVIOUS_RELEASE}:{CHART.relative_to(ROOT)}")
+async def test_objects_of_an_old_chart_are_upgraded(preset: str, tmp_path: Path) -> None:
+    run("git", "archive", f"--output={tmp_path}/old.zip", f"{OLD_CHART}:{CHART.relative_to(ROOT)}")
     shutil.unpack_archive(tmp_path / "old.zip", tmp_path / "old")
     async with run_cluster(tmp_path, preset) as argo:
         await argo.deploy(tmp_path / "old", VALUES[preset] if preset == "website" else {})

@@ -1,6 +1,7 @@
 """Founds a network on one server with release 0.8.0, upgrades it, adds the new market, and uses both markets.
 
-Each market gets a continuous project, a competition and a class. A second run continues where the first failed.
+The old release only creates the stored state, and none of its programs runs after the upgrade. Each market gets a
+continuous project, a competition and a class. A second run continues where the first failed.
 """
 
 import csv
@@ -72,7 +73,7 @@ class Upgrade:
             self.publish_in_the_new_market,
             self.cycle_until_capped,
             self.reach_the_goal,
-            self.finish_with_the_old_client,
+            self.finish_the_old_project,
             self.grade_the_classes,
             self.pay_the_prizes,
             self.verify_every_verdict,
@@ -104,7 +105,7 @@ class Upgrade:
         self._type_old("owner", f"python -P {cubic.__file__} old && zarathustra project publish old")
         write_data(self.folder / "host")
         self._host(self._type_old, COMPETITIONS[0], CLASSES[0])
-        self._win_with_the_old_client(cubic.BASELINE_LOSS / 3)
+        self._win_the_old_project(self._type_old, cubic.BASELINE_LOSS / 3)
 
     def upgrade_the_services(self) -> str:
         deployment = self.private.deployment_file.read_text()
@@ -114,8 +115,7 @@ class Upgrade:
         assert "network add-market" in printed
         self._restart()
         assert self.private.deployment_file.read_text() == deployment
-        self._type_old("early", JOIN)
-        self._win_with_the_old_client(cubic.BASELINE_LOSS / 10)
+        self._win_the_old_project(self._type, cubic.BASELINE_LOSS / 10)
         return printed
 
     def add_the_market(self) -> str:
@@ -132,15 +132,13 @@ class Upgrade:
         self._restart()
         return printed
 
-    def finish_with_the_old_client(self) -> str:
-        self._win_with_the_old_client(0.9 * cubic.GOAL)
+    def finish_the_old_project(self) -> str:
+        self._type("early", JOIN)
+        self._win_the_old_project(self._type, 0.9 * cubic.GOAL)
         self._wait_for_rewards(OLD)
-        with pytest.raises(CommandError, match="no release that this version knows"):
-            self._type_old("owner", f"{JOIN} && zarathustra project close {OLD}")
-        repair = JOIN.replace(URL, str(self.private.path / "public" / "previous-network.json"))
-        self._type_old("owner", f"{repair} && zarathustra project close {OLD}")
+        self._type("owner", f"{JOIN} && zarathustra project close {OLD}")
         commands = (f"verify {OLD} 3", "project list", "account show", "account withdraw")
-        return "".join(self._type_old("early", f"zarathustra {command}") for command in commands)
+        return "".join(self._type("early", f"zarathustra {command}") for command in commands)
 
     def publish_in_the_new_market(self) -> None:
         owner = _connect("owner")
@@ -241,9 +239,9 @@ class Upgrade:
         link = self._read_table(f"links-{number}.csv")[student]["link"]
         zarathustra.join(link, private=True).submit(_build_solution(number))
 
-    def _win_with_the_old_client(self, loss: float) -> None:
+    def _win_the_old_project(self, type_as: Callable[[str, str], str], loss: float) -> None:
         (self.folder / "early" / "model.safetensors").write_bytes(zarathustra.encode_model(cubic.train(loss)))
-        self._type_old("early", f"zarathustra submission submit {OLD} model.safetensors --wait")
+        type_as("early", f"zarathustra submission submit {OLD} model.safetensors --wait")
         assert self._list_facts(SubmissionSettled, OLD)[-1].outcome is Outcome.IMPROVED
 
     def _wait_for_rewards(self, number: int) -> None:

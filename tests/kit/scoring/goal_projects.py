@@ -43,3 +43,9 @@ def goal_request(evaluator=None, champion=0.5, challenger=0.75, **changes):
     models = {"champion": goal_weights(champion), "challenger": goal_weights(challenger)}
     files = {"architecture": ARCHITECTURE, "base": BASE, "evaluator": evaluator or goal_evaluator()}
     return square_request(**files | models | {"k": 1} | changes)
+
+
+def build_overrun(excess, when="x[0] > 1.85", **changes):
+    """Return a task in which a model with a weight above 1, by default the champion, causes `excess` in some rounds."""
+    body = f"y = model(x)\nif y[0] > x[0] and {when}: {excess}\nloss = (y - x) ** 2"
+    return goal_request(goal_evaluator(body), **{"champion": 2} | changes)

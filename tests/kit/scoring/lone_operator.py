@@ -1,4 +1,4 @@
-"""An operator's steps from a request to a vote, as a script that also runs on the code of releases since 0.7.0.
+"""An operator's steps from a request to a vote, as a script that also runs on the code of the previous release.
 
 It reads pickled requests and proposals from its standard input, and writes its own proposals and its votes.
 """

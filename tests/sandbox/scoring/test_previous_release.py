@@ -1,4 +1,4 @@
-"""Runs the scoring and voting code of release 0.7.0, from git, against that of this release."""
+"""Runs the scoring and voting code of the previous release, from git, against that of this release."""
 
 import asyncio
 import pickle
@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
-from tests.kit.released_code import extract_release
+from tests.kit.released_code import LAST_RELEASE, extract_runnable_release
 from tests.kit.scoring import lone_operator
-from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
+from tests.kit.scoring.goal_projects import build_overrun, goal_evaluator, goal_request
 from zarathustra.core.decision import Answer
 from zarathustra.core.outcomes import Code
 from zarathustra.formats.versions import GOAL_DECLARATION
@@ -20,7 +20,12 @@ def without_goal(body, settings=""):
     return goal_request(goal_evaluator(body, settings).replace(b"EVALUATOR_7", b"EVALUATOR_3", 1))
 
 
-WITH_GOAL = [goal_request(), goal_request(challenger=-1), replace(goal_request(), challenger=b"junk")]
+WITH_GOAL = [
+    goal_request(),
+    goal_request(challenger=-1),
+    build_overrun("[model(x) for _ in range(99)]"),
+    replace(goal_request(), challenger=b"junk"),
+]
 PUBLISHED = [
     without_goal("loss = model(x) + np.random.default_rng().random()"),
     without_goal("loss = model(x) + statistics.NormalDist().samples(8)", "import statistics"),
@@ -32,16 +37,15 @@ PUBLISHED = [
 
 
 @pytest.mark.slow
-def test_releases_abstain_on_a_goal_and_agree_on_everything_else(tmp_path):
+def test_releases_approve_each_others_results(tmp_path):
     requests = WITH_GOAL + PUBLISHED
     new = asyncio.run(lone_operator.propose(requests))
-    environment = {"PYTHONPATH": str(extract_release("68ced7b9", tmp_path))}
+    environment = {"PYTHONPATH": str(extract_runnable_release(LAST_RELEASE, tmp_path))}
     command = [sys.executable, "-P", lone_operator.__file__]
 
     output = subprocess.check_output(command, input=pickle.dumps((requests, new)), env=environment)  # noqa: S603
 
     old, old_votes = pickle.loads(output)  # noqa: S301
-    expected = [Answer.ABSTAIN] * len(WITH_GOAL) + [Answer.APPROVE] * len(PUBLISHED)
-    assert old_votes == list(map(lone_operator.vote, old, new)) == expected
-    failed, valid = 3 * [Code.EVALUATOR_FAILED], 3 * [Code.VALID]
-    assert [one.scores.code for one in old] == failed + valid + failed
+    assert old_votes == list(map(lone_operator.vote, old, new)) == [Answer.APPROVE] * len(requests)
+    with_goal = [*3 * [Code.VALID], Code.INVALID]
+    assert [one.scores.code for one in old] == with_goal + 3 * [Code.VALID] + 3 * [Code.EVALUATOR_FAILED]

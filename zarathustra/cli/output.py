@@ -11,6 +11,7 @@ from typing import Any, Final, TypeVar
 import click
 
 from zarathustra.core.errors import escape
+from zarathustra.telemetry.status_line import clear_status_line, overwrite_line
 from zarathustra.wire.json_view import to_json_value
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -67,8 +68,7 @@ def echo_table(names: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
 
 def show_progress(text: str) -> None:
     """Replace the terminal's status line on standard error; an empty text clears it. Pipes and files get nothing."""
-    if sys.stderr.isatty():
-        click.echo(f"\r\x1b[K{text[: WIDTH - 1]}", err=True, nl=False)
+    overwrite_line(sys.stderr, text)
 
 
 @contextmanager
@@ -94,6 +94,7 @@ def wrap(text: str, *, indent: int) -> str:
 
 
 def echo_warning(text: str) -> None:
+    clear_status_line()
     click.echo(wrap(f"warning: {text}", indent=0), err=True)
 
 

@@ -5,8 +5,9 @@ from collections.abc import Callable
 from datetime import timedelta
 from typing import Final
 
-from zarathustra.cli.output import ignore_output_errors, show_progress
+from zarathustra.cli.output import ignore_output_errors
 from zarathustra.telemetry.progress import Transfer
+from zarathustra.telemetry.status_line import show_detail
 
 REDRAW_SECONDS: Final = 0.5  # also the delay before the first drawing, so that quick transfers show nothing
 CELLS: Final = 20
@@ -15,7 +16,7 @@ CELLS: Final = 20
 class ProgressBar:
     """A listener for `watch_transfers` that draws all running transfers as one bar."""
 
-    def __init__(self, show: Callable[[str], None] = show_progress, now: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, show: Callable[[str], None] = show_detail, now: Callable[[], float] = time.monotonic) -> None:
         self._show = show
         self._now = now
         self._starts: dict[Transfer, tuple[float, int]] = {}  # the time and bytes of each one's first report

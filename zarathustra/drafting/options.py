@@ -21,6 +21,7 @@ from zarathustra.formats.metadata import MAX_TITLE
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.formats.release_key import KeyPair, generate_key_pair
 from zarathustra.starter_kit.prize import FULL_GAIN, GUARANTEED
+from zarathustra.telemetry.status_line import report_step
 
 # The values of --metric, and their names in an evaluator.
 METRICS: Final = {
@@ -109,7 +110,7 @@ class Options:
     is_invited: bool = False
     entries: int = 1
     secrets: Secrets | None = None
-    progress: Progress = lambda _step: None
+    progress: Progress = report_step
     gas: GasQuote | None = None
     has_module: bool = False
     is_proven: bool = False

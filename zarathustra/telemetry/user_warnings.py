@@ -7,6 +7,7 @@ from contextvars import ContextVar
 from typing import Final
 
 from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.status_line import clear_status_line
 
 _PRINTER: Final = ContextVar[Callable[[str], None] | None]("warning_printer", default=None)
 _REWORD: Final = ContextVar[Callable[[str], str]]("warning_wording", default=str)
@@ -51,5 +52,6 @@ def word_for_caller(text: str) -> str:
 
 def warn_user(text: str) -> None:
     """Show a sentence to the user. Code that only clients run calls this instead of logging a record with fields."""
+    clear_status_line()
     report = _PRINTER.get() or get_logger().warning
     report(word_for_caller(text))

@@ -10,7 +10,6 @@ from zarathustra.cli.context import ID, NEW_FILE, Steps, echo_command_result, js
 from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.json_fields import add_amounts, describe_metric, to_proven_gain
-from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.cli.trust import trust_owner_option
 from zarathustra.core.formatting.amounts import ETH, Token
@@ -26,6 +25,7 @@ from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
 from zarathustra.sdk.evaluation.text_samples import label_samples
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE
+from zarathustra.telemetry.status_line import reporting_progress
 
 
 @click.command("dry-run")
@@ -53,7 +53,7 @@ def dry_run(
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
-    with showing_progress("downloading the project and scoring the file"), redirect_stdout(sys.stderr):
+    with reporting_progress("downloading the project and scoring the file"), redirect_stdout(sys.stderr):
         model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
         content = model.content
         trial = read(

@@ -2,10 +2,7 @@
 
 import shlex
 import sys
-import time
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, redirect_stdout
-from itertools import count
+from contextlib import redirect_stdout
 from pathlib import Path
 
 import click
@@ -20,20 +17,13 @@ from zarathustra.cli.context import (
     optional_network_option,
     wrap,
 )
-from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.cli.trust import trust_owner_option
-from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Seed
-from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.preflight import (
-    OpenScorer,
-    Score,
-    open_jailed,
-)
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.system.sync_runner import run_interruptibly
+from zarathustra.telemetry.status_line import reporting_progress
 
 test_set_option = click.option(
     "--test-set", type=FILE, help="The hidden test set. By default FOLDER.test-set.safetensors, next to FOLDER."
@@ -59,14 +49,10 @@ def check(
 
     Without a network, it checks everything that does not need one and lists the rest.
     """
-    first_seed, scorer = None if seed is None else Seed(seed), with_scoring_progress(open_jailed)
-    with showing_progress("reading the project"), redirect_stdout(sys.stderr):  # unsandboxed code may print
+    first_seed = None if seed is None else Seed(seed)
+    with reporting_progress("reading the project"), redirect_stdout(sys.stderr):  # unsandboxed code may print
         project = load_project(folder, test_set)
-        report = run_interruptibly(
-            run_checks(
-                project, network, seed=first_seed, open_scorer=scorer, progress=show_progress, trust_owner=trust_owner
-            )
-        )
+        report = run_interruptibly(run_checks(project, network, seed=first_seed, trust_owner=trust_owner))
     if as_json:
         echo_json(report.to_dict())
         return
@@ -75,23 +61,3 @@ def check(
     indent = max(map(len, rows)) + 2
     wrapped = {name: wrap(text, indent=indent) for name, text in rows.items()}
     echo_rows({**wrapped, "then run": f"zarathustra project publish {shlex.join(arguments)}"})
-
-
-def with_scoring_progress(open_scorer: OpenScorer) -> OpenScorer:
-    """Wrap a scorer to show its progress. A check scores about a dozen models, and a large one takes minutes."""
-    numbers, started = count(1), time.monotonic()
-
-    @asynccontextmanager
-    async def open_scorer_with_progress() -> AsyncIterator[Score]:
-        async with open_scorer() as score:
-
-            async def score_with_progress(job: ScoringJob) -> ModelRun:
-                show_progress(f"evaluation {next(numbers)}  {time.monotonic() - started:.0f} s")
-                return await score(job)
-
-            try:
-                yield score_with_progress
-            finally:
-                show_progress("")
-
-    return open_scorer_with_progress

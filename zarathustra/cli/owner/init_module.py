@@ -10,7 +10,6 @@ from typing import Any, Final
 import click
 
 from zarathustra.cli.context import FILE, PathType
-from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.cli.owner.init_environment import (
     ENVIRONMENT_OPTIONS,
     environment_options,
@@ -25,6 +24,7 @@ from zarathustra.sdk.environments.episodes import Episodes
 from zarathustra.sdk.module_competitions.options import ModuleOptions
 from zarathustra.sdk.network.config import Network
 from zarathustra.system.sync_runner import run_interruptibly
+from zarathustra.telemetry.status_line import reporting_progress
 
 Rule = tuple[bool, Sequence[str], str]  # whether it applies, the options that it then forbids, and why
 
@@ -188,7 +188,7 @@ def init_module_competition(
     folder: Path, data: Path, given: Mapping[str, Any], network: Network | None
 ) -> tuple[Draft, Options]:
     """Build the module that the options name, and write its competition."""
-    with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
+    with reporting_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
         from zarathustra.sdk.continuous.model_source import build_module, load_function
         from zarathustra.sdk.module_competitions.creation import write_module_competition  # needs torch
 
@@ -206,14 +206,14 @@ def init_module_competition(
         if settings.pop("is_unproven", False):
             own["proven"] = False
         settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
-        options = Options(**settings, has_module=True, progress=show_progress)
+        options = Options(**settings, has_module=True)
         module_settings = ModuleOptions(**own, module=module, source=source)
         return run_interruptibly(write_module_competition(folder, data, module_settings, options, network)), options
 
 
 def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | None) -> ContinuousDraft:
     """Build the module that the options name, and write its project."""
-    with showing_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
+    with reporting_progress("building the module"), redirect_stdout(sys.stderr):  # the owner's code may print
         from zarathustra.sdk.continuous.model_source import load_function
         from zarathustra.sdk.environments.creation import EnvironmentTask, create_from_model  # needs torch
         from zarathustra.sdk.text.creation import TextTask, create_text_project
@@ -231,7 +231,7 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
         if "call" in settings:
             settings["call"] = load_function(given["module"], given["call"])
             source = f"{source}# Its `call` is {' '.join(given['call'].split())}\n"
-        options = ContinuousOptions(**settings, source=source, progress=show_progress)
+        options = ContinuousOptions(**settings, source=source)
         if "tokenizer" in given:
             task = TextTask(given["evaluator"], load_tokenizer(given["tokenizer"]), given.get("max_new_tokens"))
             return run_interruptibly(create_text_project(folder, model, task, options, network))

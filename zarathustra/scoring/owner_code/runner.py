@@ -21,6 +21,7 @@ from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_ro
 from zarathustra.scoring.owner_code.conversation import ENDED, CallModel, Conversation
 from zarathustra.scoring.owner_code.messages import COMPILED_PREFIX, OUTPUT_PREFIX, WITH_PACKAGES, Deal, RoundJob
 from zarathustra.scoring.worker_environment import PINS
+from zarathustra.telemetry.status_line import report_rounds
 
 ZYGOTE_MODULE = "zarathustra.scoring.owner_code.zygote"
 SOLVER_MODULE = "zarathustra.scoring.owner_code.solver_zygote"  # also preloads SciPy
@@ -107,7 +108,8 @@ class OwnerCode:
         overrun: Invalid | None = None
         unskippable = UNSKIPPABLE_REASONS - {Reason.TOO_EXPENSIVE} if reset_budget else UNSKIPPABLE_REASONS
         shift = 0
-        for number in rounds or range(scoring.rounds):
+        numbers = rounds or range(scoring.rounds)
+        for number in numbers:
             job = build_round_job(scoring, declared, number, is_bit_exact=is_bit_exact)
             if overrun and reset_budget:
                 await reset_budget()
@@ -123,6 +125,7 @@ class OwnerCode:
             else:
                 results.append(official)
                 shift += abs(official.score - noisy)
+            report_rounds(len(results), len(numbers))
         if len(failures) == len(results):
             raise overrun or failures[0]  # any other reason would blame the owner, and suspend the project
         validate_stability(shift, len(results))

@@ -10,11 +10,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.api.default_network import find_network
+from zarathustra.sdk.api.python_callers import reporting
 from zarathustra.sdk.competitions.deadlines import Deadline
 from zarathustra.sdk.continuous.drafts import DURATION, REWARD, ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.environments.episodes import Episodes
 
 
+@reporting("creating the project")
 def create_continuous(  # noqa: PLR0913  (the options of `project init`)
     folder: str | PathLike[str],
     module: Any,

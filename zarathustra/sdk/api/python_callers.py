@@ -1,12 +1,40 @@
-"""Gives the errors and warnings of a Python call its advice in Python's terms."""
+"""Shows the callers of the Python API what the command line shows its users: progress, warnings and advice."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
+from functools import partial, wraps
+from typing import ParamSpec, Protocol, TypeVar
 
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.formatting.python_advice import to_python
-from zarathustra.telemetry.user_warnings import reword_warnings
+from zarathustra.telemetry.status_line import reporting_progress
+from zarathustra.telemetry.user_warnings import reword_warnings, warn_user
+
+
+class HasWarnings(Protocol):
+    @property
+    def warnings(self) -> Sequence[str]: ...
+
+
+P = ParamSpec("P")
+R = TypeVar("R", bound=HasWarnings)
+
+
+def reporting(step: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
+    """Decorate a call so that it shows its progress, starting with `step`, and logs the warnings of its result."""
+
+    def decorate(call: Callable[P, R]) -> Callable[P, R]:
+        @wraps(call)
+        def report(*args: P.args, **kwargs: P.kwargs) -> R:
+            with reporting_progress(step):
+                result = call(*args, **kwargs)
+            for warning in result.warnings:
+                warn_user(f"Warning: {warning}")
+            return result
+
+        return report
+
+    return decorate
 
 
 @contextmanager

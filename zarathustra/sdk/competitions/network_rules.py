@@ -5,7 +5,6 @@ from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
-from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import BUDGET_FEES, Rules
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
@@ -13,22 +12,11 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Bps, ProjectId, Wei
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.prize_and_bond import compute_min_bond
 from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS, MIN_QUORUM_BPS
 
 DAY: Final = 86_400
-MARGIN_DROPPED: Final = (
-    "This network's contracts are older than 0.5.0 and refuse a margin with a guaranteed prize, so the competition is "
-    "published without its margin. Unless somebody does better, a bot can take the guaranteed part with lucky copies "
-    "of the baseline. To keep the margin, set guaranteed = 0 in terms.toml."
-)
-
-
-def get_newest_release(network: Network) -> Release:
-    """Return the release of the contracts on which new projects are created."""
-    return network.deployment.get_newest_release()
 
 
 async def fetch_rules(reader: Reader) -> Rules | None:

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.sdk.competitions.deadlines import Deadline
+from zarathustra.telemetry.status_line import report_step
 
 REWARD: Final = "1 ETH"
 DURATION: Final = "30d"
@@ -32,7 +33,7 @@ class ContinuousOptions:
     longest_round_seconds: float = 0.0  # if a better model can make a round last longer than the baseline's
     source: str | None = None
     fit_evaluator: Callable[[Any, Any], Any] | None = None  # sizes an `OwnFile` for the converted `Architecture`
-    progress: Callable[[str], None] = lambda _step: None
+    progress: Callable[[str], None] = report_step
 
 
 @dataclass(frozen=True)

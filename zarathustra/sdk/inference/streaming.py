@@ -21,6 +21,7 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.inference.kept_columns import format_kept
 from zarathustra.sdk.inference.predictor import Predictor, format_csv, predict_columns
 from zarathustra.system.threads import count_cores
+from zarathustra.telemetry.user_warnings import print_warnings
 
 MAX_THREADS: Final = 16  # each holds a batch and a copy of the model
 
@@ -54,7 +55,8 @@ def write_predictions(
         else:
             lost = counts.describe_lost() if is_parquet(path) else []
             return counts.rows, [*counts.describe_unseen(), *lost, *describe_far(predictor.ranges, far, counts.rows)]
-    predictions = predictor.predict(path, keep=keep)
+    with print_warnings(lambda _warning: None):  # they are returned, as those of the batches are
+        predictions = predictor.predict(path, keep=keep)
     output.write(predictions.to_csv().encode())
     return len(predictions.values), predictions.warnings
 

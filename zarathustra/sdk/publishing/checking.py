@@ -1,7 +1,6 @@
 """Checks a project before its owner pays for it. `project check` and `zarathustra.check_project` run this."""
 
 import time
-from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
@@ -33,6 +32,7 @@ from zarathustra.sdk.publishing.folders import (
     validate_amounts,
 )
 from zarathustra.sdk.publishing.network_support import validate_network, validate_network_file
+from zarathustra.telemetry.status_line import report_step
 
 ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
 
@@ -44,7 +44,6 @@ async def run_checks(
     seed: Seed | None = None,
     connect: OpenReader = open_reader,
     open_scorer: OpenScorer = open_jailed,
-    progress: Callable[[str], None] = lambda _step: None,
     trust_owner: bool = False,
 ) -> CheckReport:
     """Validate a project against a network, and score its baseline on this machine. Raises Invalid with the cause.
@@ -52,18 +51,18 @@ async def run_checks(
     The report lists what could not be checked, such as the contracts' limits if no node responds. Without a sandbox,
     the evaluator runs in this process if the project was created on this machine, or with `trust_owner`.
     """
-    progress("asking the network for its limits")
+    report_step("asking the network for its limits")
     project, not_checked, block_seconds = await _check_network(project, network, connect)
     artefacts, terms = project.artefacts, project.terms
     if project.test_set:
-        progress("scoring the baseline on the hidden test set, locally")
+        report_step("scoring the baseline on the hidden test set, locally")
         scored = await score_baseline(project, block_seconds)
         return CheckReport(project, scored, block_seconds, not_checked)
     tried = await _try_evaluator(project, open_scorer, seed, block_seconds)
     if tried is Reason.SANDBOX_UNAVAILABLE and (trust_owner or Consent.OWN.is_given(artefacts.evaluator)):
-        progress("scoring the baseline without a sandbox")
+        report_step("scoring the baseline without a sandbox")
         tried = await _try_evaluator(project, open_unsandboxed, seed, block_seconds)
-    progress("checking for memorization")
+    report_step("checking for memorization")
     recall = measure_memorization(artefacts, rounds=terms.rounds)
     if recall is not None:
         validate_memorization(recall)

@@ -1,0 +1,34 @@
+"""Tests that the Python API shows progress, and logs the warnings that its results carry."""
+
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from tests.kit.tables import write_credit_table
+from zarathustra import check_project, create_competition, load_predictor
+from zarathustra.telemetry.user_warnings import print_warnings
+
+
+def test_creation_check_and_prediction_show_their_progress_and_warnings(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    table, folder = tmp_path / "credit.csv", tmp_path / "credit"
+    write_credit_table(table, rows=2_100)
+    rows = pd.read_csv(table)
+    number = rows.select_dtypes("float").columns[0]
+    calls = (
+        lambda: create_competition(folder, table, target="status", prize="0.1 ETH", deadline="30d", baseline="linear"),
+        lambda: check_project(folder),
+        lambda: load_predictor(folder).predict(rows.assign(**{number: 1e9})),
+    )
+    progress = []
+    for call in calls:
+        with print_warnings((printed := list[str]()).append):
+            warnings = call().warnings
+        assert warnings
+        assert printed == [f"Warning: {warning}" for warning in warnings]
+        out, err = capsys.readouterr()
+        assert out == ""
+        progress.append(err.partition(" (")[0])
+    assert progress == ["creating the competition", "reading the project", ""]

@@ -1,0 +1,63 @@
+"""Tests for the progress that long computations show on standard error."""
+
+import io
+
+import pytest
+
+from zarathustra.telemetry.status_line import StatusLine, report_rounds, report_step, reporting_progress
+
+
+class Terminal(io.StringIO):
+    def isatty(self) -> bool:
+        return True
+
+
+def draw_rounds(stream: io.StringIO, seconds: list[int]) -> str:
+    """Finish one round at each of these times, and return the output."""
+    now = 0
+    line = StatusLine(stream, "scoring", lambda: now)
+    line.draw()
+    for number, now in enumerate(seconds, 1):  # noqa: B007  (the clock reads it)
+        line.set_detail(f"round {number}")
+        line.draw()
+    line.clear()
+    return stream.getvalue()
+
+
+def test_terminal_gets_one_line_that_is_erased_at_the_end() -> None:
+    shown = draw_rounds(Terminal(), [1, 2])
+    assert "\n" not in shown
+    assert shown.split("\r\x1b[K")[-2:] == ["scoring: round 2 (2 s)", ""]
+
+
+def test_redirected_output_gets_plain_lines_ever_less_often() -> None:
+    assert draw_rounds(io.StringIO(), [1, 2, 6, 600, 630, 660]).splitlines() == [
+        "scoring (0 s)",
+        "scoring: round 1 (1 s)",
+        "scoring: round 3 (6 s)",
+        "scoring: round 4 (600 s)",
+        "scoring: round 6 (660 s)",
+    ]
+
+
+def test_closed_stream_does_not_stop_the_work(monkeypatch: pytest.MonkeyPatch) -> None:
+    (stream := io.StringIO()).close()
+    monkeypatch.setattr("sys.stderr", stream)
+    finished = []
+    with reporting_progress("scoring"):
+        for number in (1, 2):
+            report_rounds(number, 2)
+            finished.append(number)
+    assert finished == [1, 2]
+
+
+def test_reports_are_shown_only_within_the_block(capsys: pytest.CaptureFixture[str]) -> None:
+    report_step("hidden")
+    report_rounds(1, 2)
+    with reporting_progress("reading"), reporting_progress("scoring"):
+        report_rounds(1, 32)
+    report_rounds(2, 32)
+    out, err = capsys.readouterr()
+    assert out == ""
+    assert [line.partition(" (")[0] for line in err.splitlines()][:2] == ["reading", "scoring: round 1 of 32"]
+    assert "round 2" not in err

@@ -13,22 +13,15 @@ from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BASELINE, BETTER_PARAMETERS, FIRST, TERMS, open_project
 from tests.kit.simnet.services import build_performer, build_validator
 from zarathustra.bus.records import Header
+from zarathustra.core.errors import Retry
 from zarathustra.core.events import OperatorSlashed, TaskRejected, TaskSubmitted
 from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
-from zarathustra.formats.versions import FORMATS_OF_0_9, has_goal
 from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
-
-
-async def evaluate_as_before(request: EvaluateRequest) -> EvaluateResult:
-    """Evaluate as release 0.2.0 does, which rejects evaluators with a hidden test set."""
-    if find_holdout(request.evaluator):
-        return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_FORMAT, (), ())
-    return await evaluator.evaluate(request)
 
 
 def use_evaluator(net: Simnet, position: int, evaluate: Evaluate) -> None:
@@ -53,16 +46,55 @@ async def settle_baseline(net: Simnet, raw_evaluator: bytes, **files: bytes) -> 
     return baseline.outcome, {one.evaluation.code for one in proposals if isinstance(one, EvaluationProposed)}
 
 
-@pytest.mark.parametrize(("upgraded", "outcome"), [(1, Outcome.EVALUATOR_FAILED), (2, Outcome.EXPIRED)])
-async def test_partial_upgrade_leaves_a_new_format_unscored_and_rejects_nobody(
-    net: Simnet, upgraded: int, outcome: Outcome
-) -> None:
+@pytest.fixture
+def hidden_is_new(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Treat `evaluator/2` as a format that this release adds."""
+    monkeypatch.setattr("zarathustra.formats.opt_in.STANDARD_FORMATS", ("evaluator/3", "float32"))
+
+
+async def evaluate_as_the_previous_release(request: EvaluateRequest) -> EvaluateResult:
+    if find_holdout(request.evaluator):
+        raise Retry(Reason.BAD_FORMAT, "evaluator/2 needs a newer release")
+    return await evaluator.evaluate(request)
+
+
+STANDARD = {
+    "own loss": mean_evaluator(),
+    "positions": holdout_evaluator("miou", format="evaluator/9", positions={"logits": 1, "axis": "last"}),
+    "labels": holdout_evaluator("f1", format="evaluator/11", labels=[1]),
+}
+
+
+@pytest.mark.parametrize("name", STANDARD)
+async def test_standard_format_is_certified_without_a_setting(net: Simnet, name: str) -> None:
+    for operator in net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
+    assert await settle_baseline(net, STANDARD[name]) == (Outcome.NOT_IMPROVED, {Code.VALID})
+
+
+async def test_goal_is_certified_without_a_setting(net: Simnet) -> None:
+    for operator in net.operators:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
+    files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
+    assert await settle_baseline(net, goal_evaluator(), **files) == (Outcome.NOT_IMPROVED, {Code.VALID})
+
+
+@pytest.mark.usefixtures("hidden_is_new")
+@pytest.mark.parametrize(
+    ("enabling", "result"), [(0, (Outcome.EXPIRED, set())), (1, (Outcome.NOT_IMPROVED, {Code.VALID}))]
+)
+async def test_new_format_is_certified_once_one_operator_enables_it(net: Simnet, enabling: int, result: object) -> None:
     for position, operator in enumerate(net.operators):
-        if position < upgraded:
-            net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
-        else:
-            use_evaluator(net, position, evaluate_as_before)
-    assert await settle_baseline(net, holdout_evaluator()) == (outcome, {Code.EVALUATOR_FAILED})
+        formats = ("evaluator/2",) if position < enabling else ()
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=formats))
+    assert await settle_baseline(net, holdout_evaluator()) == result
+
+
+@pytest.mark.parametrize(("behind", "outcome"), [(1, Outcome.NOT_IMPROVED), (2, Outcome.EXPIRED)])
+async def test_format_that_is_enabled_too_early_slashes_nobody(net: Simnet, behind: int, outcome: Outcome) -> None:
+    for position in range(behind):
+        use_evaluator(net, position, evaluate_as_the_previous_release)
+    assert await settle_baseline(net, holdout_evaluator()) == (outcome, {Code.VALID})
 
 
 async def test_performer_whose_platform_changes_during_its_attempt_is_not_slashed(net: Simnet) -> None:
@@ -96,12 +128,6 @@ async def test_performer_whose_platform_changes_during_its_attempt_is_not_slashe
     assert {letter.headers[Header.REASON] for letter in letters} == {b"already_voted"}
 
 
-async def test_baseline_is_scored_once_all_upgrade_and_one_enables_the_format(net: Simnet) -> None:
-    for operator in net.operators[1:]:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
-    assert await settle_baseline(net, holdout_evaluator()) == (Outcome.NOT_IMPROVED, {Code.VALID})
-
-
 async def test_format_unknown_to_all_operators_ends_the_project(net: Simnet) -> None:
     found = await settle_baseline(net, holdout_evaluator(format="evaluator/nine"))
     assert found == (Outcome.EVALUATOR_FAILED, {Code.EVALUATOR_FAILED})
@@ -109,41 +135,6 @@ async def test_format_unknown_to_all_operators_ends_the_project(net: Simnet) -> 
 
 async def test_later_json_format_gets_no_verdict(net: Simnet) -> None:
     assert await settle_baseline(net, holdout_evaluator(format="evaluator/99")) == (Outcome.EXPIRED, set())
-
-
-async def test_own_loss_is_certified(net: Simnet) -> None:
-    assert await settle_baseline(net, mean_evaluator()) == (Outcome.NOT_IMPROVED, {Code.VALID})
-
-
-@pytest.mark.parametrize(
-    ("is_enabled", "result"), [(True, (Outcome.NOT_IMPROVED, {Code.VALID})), (False, (Outcome.EXPIRED, set()))]
-)
-async def test_positions_are_certified_once_their_format_is_enabled(
-    net: Simnet, is_enabled: bool, result: object
-) -> None:
-    for operator in () if is_enabled else net.operators:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/8",)))
-    mask = holdout_evaluator("miou", format="evaluator/9", positions={"logits": 1, "axis": "last"})
-    assert await settle_baseline(net, mask) == result
-
-
-@pytest.mark.parametrize(
-    ("is_enabled", "result"), [(True, (Outcome.NOT_IMPROVED, {Code.VALID})), (False, (Outcome.EXPIRED, set()))]
-)
-async def test_listed_labels_are_certified_once_their_format_is_enabled(
-    net: Simnet, is_enabled: bool, result: object
-) -> None:
-    for operator in () if is_enabled else net.operators:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=("evaluator/9", "evaluator/10")))
-    assert await settle_baseline(net, holdout_evaluator("f1", format="evaluator/11", labels=[1])) == result
-
-
-async def test_packages_get_no_verdict_until_their_format_is_enabled(net: Simnet) -> None:
-    for operator in net.operators:
-        net.add(f"performer-{operator.number}", build_performer(operator, formats=FORMATS_OF_0_9))
-    with_packages = goal_evaluator().replace(b"EVALUATOR_7", b"EVALUATOR_10")
-    files = {"architecture_cid": ARCHITECTURE, "parameters_cid": goal_weights(0.5)}
-    assert await settle_baseline(net, with_packages, **files) == (Outcome.EXPIRED, set())
 
 
 async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: Simnet) -> None:
@@ -154,23 +145,6 @@ async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: 
 
         use_evaluator(net, position, evaluate)
     assert await settle_baseline(net, PYTHON_EVALUATOR) == (Outcome.EXPIRED, {Code.VALID})
-
-
-async def evaluate_as_0_7_0(request: EvaluateRequest) -> EvaluateResult:
-    """`test_release_0_7_0.py` checks this against the released code."""
-    if has_goal(request.evaluator):
-        return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_EVALUATOR, (), ())
-    return await evaluator.evaluate(request)
-
-
-@pytest.mark.parametrize(("behind", "outcome"), [(1, Outcome.NOT_IMPROVED), (2, Outcome.EVALUATOR_FAILED)])
-async def test_goal_that_is_enabled_too_early_slashes_nobody(net: Simnet, behind: int, outcome: Outcome) -> None:
-    for position in range(behind):
-        use_evaluator(net, position, evaluate_as_0_7_0)
-    found, _ = await settle_baseline(
-        net, goal_evaluator(), architecture_cid=ARCHITECTURE, parameters_cid=goal_weights(0.5)
-    )
-    assert found is outcome
 
 
 async def test_later_python_format_gets_no_verdict_even_if_it_is_enabled(net: Simnet) -> None:

@@ -1,6 +1,6 @@
-"""Finds the file formats and inference engines that an evaluation needs and that operators must enable first.
+"""Finds the file formats that an evaluation uses, and those among them that operators must enable first.
 
-These features are opt-in because operators on older software versions do not support them.
+A new format is opt-in because operators on the previous release cannot score it.
 """
 
 import re
@@ -15,7 +15,6 @@ from zarathustra.formats.engines import find_engine
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import (
-    FORMATS_OF_0_9,
     KNOWN_FORMATS,
     STANDARD_FORMATS,
     find_later_format,
@@ -27,7 +26,7 @@ _VERSION: Final = re.compile("[1-9][0-9]{0,3}")
 
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     """Return the formats that an operator must enable in its FORMATS setting to score these files."""
-    return list_used_formats(architecture, evaluator)
+    return [name for name in list_used_formats(architecture, evaluator) if name not in STANDARD_FORMATS]
 
 
 def add_standard_formats(enabled: Iterable[str]) -> tuple[str, ...]:
@@ -61,7 +60,7 @@ def list_used_formats(architecture: bytes, evaluator: bytes = b"") -> list[str]:
 
 def find_unsupported_format(needed: Iterable[str], listed: Collection[object]) -> str:
     """Return one of the `needed` formats that a gateway or relayer lacks, given those that it lists, or else ""."""
-    return next((name for name in needed if name not in FORMATS_OF_0_9 and name not in listed), "")
+    return next((name for name in needed if name not in listed), "")
 
 
 def require_known_format(evaluator: bytes, architecture: bytes = b"") -> None:
@@ -87,13 +86,3 @@ def _find_later_json_format(raw: bytes, kind: str) -> str:
         if declared_kind == kind and _VERSION.fullmatch(version) and not is_known:
             return name
     return ""
-
-
-def list_open_formats(architecture: bytes) -> list[str]:
-    """Return the open formats that a network must list for an architecture, oldest first. A fixed one needs none."""
-    return [name for name in list_used_formats(architecture) if name in OPEN_FORMATS]
-
-
-def list_module_formats(architecture: bytes) -> list[str]:
-    """Return the formats that a network must list for a converted torch module, oldest first."""
-    return [name for name in list_used_formats(architecture) if name in MODULE_FORMATS]

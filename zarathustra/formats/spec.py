@@ -165,7 +165,7 @@ class ProjectSpec:
 
     @property
     def opt_in_formats(self) -> list[str]:
-        """The formats that a network must have enabled, and its servers must know."""
+        """The new formats that a network must have enabled, and its servers must know."""
         return list_opt_ins(self.get_file("architecture"), self.get_file("evaluator"))
 
     def load_evaluator(self, data: bytes, rounds: int) -> Evaluator:

@@ -49,12 +49,7 @@ export async function releaseTestSet(session, options) {
   let isStored = false;
   // This runs only after a simulation has shown that the release is due, because the upload makes the file public.
   const prepare = async () => {
-    try {
-      isStored = Boolean(await uploads.putTestSet(content, { isReleased: false }));
-    } catch (error) {
-      // An upload service of release 0.3.0 takes the file only after the release. A check would fail without it.
-      if (isChecked || error.reason !== "wrong_phase") throw error;
-    }
+    isStored = Boolean(await uploads.putTestSet(content));
   };
   if (phase === AWAITING_TEST_SET || data === zeroHash) {
     const next = isChecked ? "Operators then check it, and claims open with their verdict." : "Claims open at once.";
@@ -62,7 +57,7 @@ export async function releaseTestSet(session, options) {
     await sendInTime(session, project, "Release the test set", market.holdout.call("release", id, digest), { text, prepare });
   }
   if (!isStored) {
-    await uploads.putTestSet(content, { isReleased: true }).catch((error) => {
+    await uploads.putTestSet(content).catch((error) => {
       throw new Error(`The test set is released, but not uploaded. Upload it again at once. ${error.message}`);
     });
   }

@@ -31,8 +31,8 @@ export class ProjectUploads {
     return this.#put("the entry", "submissions", content, { query: `?cid=${computeCid(content)}`, gatewayPath: "/v1/files" });
   }
 
-  putTestSet(content, { isReleased }) {
-    return this.#put("the test set", "test-set", content, { serviceAttempts: isReleased ? LAG_ATTEMPTS : 1 });
+  putTestSet(content) {
+    return this.#put("the test set", "test-set", content, { serviceAttempts: LAG_ATTEMPTS });
   }
 
   putMetadata(content) {

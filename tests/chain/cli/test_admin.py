@@ -37,6 +37,7 @@ from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.errors import FAILED
 from zarathustra.cli.main import main
 from zarathustra.core.types import ZERO_ADDRESS, Address, OperatorId, TaskId
+from zarathustra.formats.versions import KNOWN_FORMATS, STANDARD_FORMATS
 from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -227,7 +228,7 @@ def test_deploy_with_a_timelock_writes_files_that_match_the_chain(bare: Shell) -
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), *outputs, *competitions))
     assert ended.status == 0, ended.err
     network = load_network_file(bare.network).network
-    assert (network.formats, network.upload_url) == (("evaluator/2",), "https://upload.example")
+    assert (network.formats, network.upload_url) == (STANDARD_FORMATS, "https://upload.example")
     assert network.engines == ("float32",)
     record = load_record(bare.folder / "deployment.json")
     assert bare.record == record
@@ -508,8 +509,8 @@ def test_founders_tokens_and_caps_need_no_timelock_operation(bare: Shell) -> Non
     options = "--chain-id", str(DEFAULT_CHAIN_ID), "--network-out", str(bare.network)
     ended = bare.run(*deploy_arguments(bare, *options, parameters=parameters))
     assert ended.status == 0
-    assert load_network_file(bare.network).formats == ()  # as in every release
-    assert '"evaluator/4"' in ended.err
+    network = load_network_file(bare.network)
+    assert (network.formats, network.engines) == (KNOWN_FORMATS, ("float32", "exact"))
     assert bare.read("AvsGovernance", "isAdmitted", compute_address(STRANGER))
     assert bare.read("ModelSubmission", "minFeeOf", token) == 3
     assert [bare.read("ModelSubmission", "prizeCapOf", one) for one in (ZERO_ADDRESS, token)] == [7, 9]

@@ -6,8 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from aiohttp import web
 
 from services.store.handlers import DEFAULT_KEEP_SECONDS, MIDDLEWARES, build_routes
+from zarathustra.formats.versions import KNOWN_FORMATS
+from zarathustra.gateways.uploads import FORMATS_PATH
 from zarathustra.operator.input_store import MIN_ROOM_BYTES
 from zarathustra.runtime.health import Health
 from zarathustra.runtime.http import build_app, serve_http
@@ -67,12 +70,19 @@ async def open_node(request: pytest.FixtureRequest, directory: Path) -> AsyncIte
 async def serve_store(
     directory: Path, limits: SpaceLimits = SPACE, *, keep_seconds: float = DEFAULT_KEEP_SECONDS
 ) -> AsyncIterator[str]:
-    """Run the embedded store in this event loop, with its production handlers, and yield its URL."""
+    """Run the embedded store in this event loop, with its production handlers, and yield its URL.
+
+    It also lists the formats, so that a test which only publishes a competition can name it as the upload service.
+    """
+
+    async def on_formats(_: web.Request) -> web.Response:
+        return web.json_response({"formats": KNOWN_FORMATS})
+
     with DirectoryBlocks(directory, limits) as blocks:
         app = build_app(
             Health(),
             Metrics("store"),
-            build_routes(blocks, keep_seconds=keep_seconds),
+            [*build_routes(blocks, keep_seconds=keep_seconds), web.get(FORMATS_PATH, on_formats)],
             middlewares=MIDDLEWARES,
             max_body_bytes=MAX_BLOCK_BYTES,
         )

@@ -13,7 +13,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import MODULE_OPERATIONS, parse_architecture
 from zarathustra.formats.model_file import read_model
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.jobs import WORKER_REASONS
 
@@ -87,8 +87,8 @@ def test_positions_refer_to_the_weights_in_the_architectures_order():
     np.testing.assert_allclose(run(*FILES), [7, 13, 1], rtol=1e-6)
 
 
-def test_format_is_opt_in():
-    assert list_opt_ins(FILES[0], b"") == ["float32", "architecture/4"]
+def test_format_needs_the_earlier_ones():
+    assert list_used_formats(FILES[0], b"") == ["float32", "architecture/4"]
 
 
 @given(path=st.sampled_from(list_paths(DOCUMENT)), value=VALUES)

@@ -13,7 +13,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.base_views import VIEW_KINDS
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.parameters import parse_model
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.jobs import WORKER_REASONS
@@ -88,8 +88,8 @@ def test_three_nodes_read_one_stored_table():
     np.testing.assert_allclose(run(describe(), save(STORED, VIEWS | {"note": "ignored"})), [-249, -573, -15], 1e-5)
 
 
-def test_format_is_opt_in():
-    assert list_opt_ins(describe(), b"") == ["float32", "architecture/4", "architecture/5"]
+def test_format_needs_the_earlier_ones():
+    assert list_used_formats(describe(), b"") == ["float32", "architecture/4", "architecture/5"]
 
 
 def test_earlier_format_has_no_views():

@@ -18,7 +18,7 @@ from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.metrics import get_metric
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.holdout import join_blocks
 from zarathustra.scoring.rows import RowScorer
@@ -113,7 +113,7 @@ def test_rows_without_a_listed_class_fail_for_every_model():
 def test_file_of_the_earlier_format_keeps_its_score_under_the_new_name(evaluator):
     renamed = json.dumps(json.loads(evaluator) | NEW).encode()
     assert score(renamed) == score(evaluator)
-    assert list_opt_ins(TAGGER, renamed) == ["evaluator/11"]
+    assert list_used_formats(TAGGER, renamed) == ["evaluator/11"]
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.opt_in import list_opt_ins, require_known_format
+from zarathustra.formats.opt_in import list_used_formats, require_known_format
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.holdout import OUT_OF_RANGE, join_blocks
 from zarathustra.scoring.rows import RowScorer
@@ -108,4 +108,4 @@ def test_operators_abstain_exactly_on_later_versions(kind, version):
 
 
 def test_format_must_be_enabled():
-    assert list_opt_ins(SQUARE, mean_evaluator()) == ["evaluator/8"]
+    assert list_used_formats(SQUARE, mean_evaluator()) == ["evaluator/8"]

@@ -30,7 +30,7 @@ from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.metrics.positions import Positions
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.relaying.public_split import build_public_split, encode_predictions
 from zarathustra.relaying.shuffled import looks_shuffled
@@ -210,7 +210,7 @@ def test_huge_logits_get_the_worst_score():
 
 
 def test_format_needs_an_opt_in_a_fixed_architecture_and_totals_that_fit():
-    assert list_opt_ins(TAGGER, position_evaluator()) == ["evaluator/9"]
+    assert list_used_formats(TAGGER, position_evaluator()) == ["evaluator/9"]
     one_logit = holdout_evaluator("miou", format="evaluator/9", positions={"logits": 1, "axis": "last"})
     with pytest.raises(Invalid, match="need a fixed architecture"):
         ProjectSpec(architecture=open_architecture(), evaluator=one_logit).load_evaluator(b"", BLOCKS)

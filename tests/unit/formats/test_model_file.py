@@ -25,7 +25,7 @@ from zarathustra.formats.architecture import Input, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.model_file import encode_model, measure_usage, read_graph, read_model
 from zarathustra.formats.open_architecture import parse_any_architecture, parse_open_architecture
-from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.work import Effort, compute_work, find_max_work, prepare_evaluator, validate_work
 
@@ -135,7 +135,7 @@ def test_invalid_open_architecture_is_rejected_and_still_requires_opt_in(change:
     raw = json.dumps(json.loads(open_architecture()) | change).encode()
     with pytest.raises(Invalid):
         parse_any_architecture(raw)
-    assert "architecture/2" in list_opt_ins(raw, evaluator())
+    assert "architecture/2" in list_used_formats(raw, evaluator())
 
 
 def test_fixed_architecture_rejects_an_op_of_open_architectures() -> None:

@@ -13,7 +13,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.engines import EngineSpec
-from zarathustra.formats.versions import STANDARD_FORMATS
+from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.competitions.host.hosting import is_competition
 from zarathustra.sdk.competitions.network_rules import count_open_blocks
 from zarathustra.sdk.network.client import Reader
@@ -42,7 +42,7 @@ async def validate_network(reader: Reader, artefacts: Artefacts, terms: Terms, *
     if is_competition(artefacts, terms):
         await require_operator_uploads(reader)
         await count_open_blocks(reader, terms.deadline)
-    for name in _list_opt_ins(artefacts):
+    for name in _list_served_formats(artefacts, terms):
         await require_upload_format(reader, name)
     market = reader.deployment.get_newest_market()
     await validate_deposits_open(reader.rpc, market)
@@ -53,15 +53,19 @@ def validate_network_file(network: Network, artefacts: Artefacts, terms: Terms, 
     """Run the part of `validate_network` that needs no node: the contracts, the equipment and the formats."""
     _validate_contracts(network.deployment.get_newest_release(), artefacts, terms, force=force)
     _validate_engine(network, artefacts.spec.architecture.engine_spec, terms)
-    for name in _list_opt_ins(artefacts):
+    for name in artefacts.spec.opt_in_formats:
         if name not in network.formats:
             step = f"have every operator upgrade and add it to FORMATS, and to list it under `formats`; {REFRESH}"
             why = f"this project needs {name}, which the network has not enabled"
             raise Invalid(Reason.BAD_TERMS, f"{why}. Ask its administrator to {step}")
 
 
-def _list_opt_ins(artefacts: Artefacts) -> list[str]:
-    return [name for name in artefacts.spec.opt_in_formats if name not in STANDARD_FORMATS]
+def _list_served_formats(artefacts: Artefacts, terms: Terms) -> set[str]:
+    """Return the formats that gateways must know. One that is too old would refuse a test set after the deadline."""
+    names = set(artefacts.spec.opt_in_formats)
+    if is_competition(artefacts, terms):
+        names.add(find_opt_in_format(artefacts.evaluator))
+    return names
 
 
 def _validate_contracts(release: Release, artefacts: Artefacts, terms: Terms, *, force: bool) -> None:

@@ -23,7 +23,6 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.gateways import upload_service
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.host.closing import close_project
 from zarathustra.sdk.competitions.host.hosting import release_test_set
@@ -192,18 +191,7 @@ async def test_colleague_releases_again_after_an_unavailable_check_until_the_bud
     assert ([one.index for one in listing.submissions], listing.entries, listing.baseline_test_score) == ([0], 0, -7)
 
 
-async def test_contracts_0_3_0_refuse_a_prize_and_release_through_their_upload_service(
-    rpc: HttpRpc, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    stored = []
-
-    async def accept_only_after_the_release(request: web.Request) -> web.Response:
-        if request.method == "POST" and not (await contest.fetch()).is_released:
-            return web.json_response({"reason": "wrong_phase"}, status=400)
-        stored.append(await request.read())
-        return web.json_response({"cid": compute_cid(stored[-1])}, status=201)
-
-    monkeypatch.setattr(upload_service, "LAG_SECONDS", 0)
+async def test_contracts_0_3_0_refuse_a_prize_and_release_after_the_upload(rpc: HttpRpc, tmp_path: Path) -> None:
     market = open_market(rpc, await deploy_release(rpc, THIRD))
     await market.register_operators()
     async with prepare_contest(market, tmp_path) as prepared:
@@ -213,11 +201,10 @@ async def test_contracts_0_3_0_refuse_a_prize_and_release_through_their_upload_s
         contest = await prepared.publish()
         assert (contest.project_id, (await contest.fetch()).has_check) == (1, False)
 
-    await contest.warp((await contest.fetch()).release_from)
-    async with serve_uploads(reject_as_too_large) as url:
-        with pytest.raises(Retry):
-            await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
-    assert not (await contest.fetch()).is_released
-    async with serve_uploads(accept_only_after_the_release) as url:
-        released = await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
-    assert (released.phase, stored[-1]) == (Phase.CLAIMS, TEST_SET)
+        await contest.warp((await contest.fetch()).release_from)
+        async with serve_uploads(reject_as_too_large) as url:
+            with pytest.raises(Retry):
+                await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
+        assert not (await contest.fetch()).is_released
+        assert (await release_test_set(contest.owner, contest.project_id, TEST_SET)).phase is Phase.CLAIMS
+        assert await contest.reader.artefacts.fetch(compute_cid(TEST_SET), max_bytes=len(TEST_SET)) == TEST_SET

@@ -7,9 +7,10 @@ import pytest
 
 from services.performer.formats import require_enabled
 from tests.kit.chain.tasks import build_task
-from tests.kit.scoring.artefacts import SEED
+from tests.kit.scoring.artefacts import PINNED_SQUARE, SEED
 from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator
 from tests.kit.scoring.holdout import holdout_evaluator
+from tests.kit.scoring.open_models import open_architecture
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -36,6 +37,23 @@ async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], kind: Tas
         if error.reason is not Reason.NOT_ENABLED:
             raise
     return bool(evaluator.requests)
+
+
+@pytest.mark.parametrize(
+    "artefacts",
+    [
+        Artefacts(),
+        HIDDEN,
+        Artefacts(architecture=open_architecture()),
+        Artefacts(architecture=PINNED_SQUARE),
+        Artefacts(architecture=b'{"engine": "float32-large"}'),
+        Artefacts(architecture=b'{"engine": []}'),
+        Artefacts(evaluator=b'{"format": "evaluator/11"}'),
+        Artefacts(evaluator=b'{"format": "evaluator/nine"}'),  # the evaluation fails, which ends the project
+    ],
+)
+async def test_standard_format_is_evaluated_without_a_setting(artefacts: Artefacts) -> None:
+    assert await is_evaluated(artefacts, ())
 
 
 @pytest.mark.usefixtures("hidden_is_new")

@@ -95,15 +95,9 @@ class Release:
         try:
             await self._store(is_public=competition.has_data)
         except Retry as error:
-            if competition.has_check or error.details.get("answer") != Reason.WRONG_PHASE.code:
-                error.add_note("The test set is not released, because operators and entrants could not download it.")
-                raise
-            # An upload service of 0.3.0 takes the file only after the release. At least it has passed any proxy.
-            await self._uploads.probe(0)
-            await self._client.holdout.release(self._project_id, self._digest)
-            await self._store(is_public=True)
-        else:
-            await self._client.holdout.release(self._project_id, self._digest)
+            error.add_note("The test set is not released, because operators and entrants could not download it.")
+            raise
+        await self._client.holdout.release(self._project_id, self._digest)
 
     async def _store(self, *, is_public: bool) -> None:
         """Store the file with the operators, and on the user's own IPFS node if there is one.

@@ -22,7 +22,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.datasets.containers import COMPRESSED_ENDINGS, read_unpacked
 from zarathustra.datasets.tables.table import explain_encoding_error, import_optional, refuse
 from zarathustra.files.reading import describe_content, read_file
-from zarathustra.formats.preprocessing.sentences import parse_tokenizer
+from zarathustra.formats.preprocessing.sentences import NOT_A_TOKENIZER, parse_tokenizer
 from zarathustra.starter_kit.install_source import build_install_hint
 
 BYTES: Final = 256  # the vocabulary without a tokenizer
@@ -81,13 +81,17 @@ def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
 def read_tokenizer(source: Path) -> bytes:
     """Read a `tokenizer.json`, given as a file, a model's folder, or the name of a model on the Hugging Face Hub.
 
-    Raises Invalid(UNREADABLE) if there is no such file, and the hub does not serve one.
+    Raises Invalid(UNREADABLE) if there is no such file, and the hub does not serve one, and Invalid(BAD_DATA) if
+    it is not JSON in Unicode.
     """
     if os.path.isdir(source):
         source /= TOKENIZER_FILE
     elif not os.path.exists(source) and _HUB_NAME.fullmatch(source.as_posix()):
         source = _download_tokenizer(source.as_posix())
-    return _convert_file(read_file(source, max_bytes=MAX_DATA_BYTES), source)
+    content = read_file(source, max_bytes=MAX_DATA_BYTES)
+    if not decode_leniently(content[:WINDOW]).lstrip().startswith("{"):  # such as a SentencePiece model
+        raise refuse(NOT_A_TOKENIZER, path=source)
+    return _convert_file(content, source)
 
 
 def _convert_file(content: bytes, path: Path) -> bytes:

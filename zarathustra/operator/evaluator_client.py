@@ -13,6 +13,7 @@ from zarathustra.formats.opt_in import list_used_formats
 from zarathustra.formats.versions import KNOWN_FORMATS
 from zarathustra.operator.priority import get_priority
 from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
+from zarathustra.system.retry_after import parse_retry_after
 from zarathustra.wire.evaluator import (
     CACHED_EVALUATE_PATH,
     CACHED_FILES_PATH,
@@ -171,14 +172,14 @@ def _to_error(response: Reply) -> Retry | Invalid:
     except KeyError:
         return Retry(Reason.EVALUATOR_UNREACHABLE, "unexpected response from the evaluator", status=response.status)
     if response.status in (408, 503):
-        return Retry(reason, "evaluator cannot evaluate now", **_parse_retry_after(response))
+        return Retry(reason, "evaluator cannot evaluate now", **_describe_wait(response))
     return Invalid(reason, "evaluator rejected the request", status=response.status)
 
 
-def _parse_retry_after(response: Reply) -> dict[str, int]:
-    """Return the Retry-After header as error details, capped at MAX_WAIT_SECONDS. Empty unless it is an integer."""
-    seconds = _parse_number(response, "Retry-After", default=-1)
-    return {} if seconds < 0 else {"retry_after_seconds": min(seconds, MAX_WAIT_SECONDS)}
+def _describe_wait(response: Reply) -> dict[str, float]:
+    """Return the Retry-After header as error details, capped at MAX_WAIT_SECONDS."""
+    seconds = parse_retry_after(response.headers)
+    return {} if seconds is None else {"retry_after_seconds": min(seconds, MAX_WAIT_SECONDS)}
 
 
 def _parse_number(response: Reply, header: str, *, default: int) -> int:

@@ -10,6 +10,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing.schema import Array, SentencePreprocessing
 
 BATCH_ROWS: Final = 1_024  # the library needs over a hundred bytes for each token
+NOT_A_TOKENIZER: Final = (
+    "the file is not a tokenizer.json: save it with the library `tokenizers`, or with save_pretrained"
+)
 MAX_TOKEN_CHARACTERS: Final = 32  # on average; the rest of a long document is cut before it is tokenized
 
 
@@ -51,5 +54,4 @@ def parse_tokenizer(rules: str) -> Any:
     try:
         return library.Tokenizer.from_str(rules)
     except Exception as error:  # the library has no exception class of its own
-        message = "the file is not a tokenizer.json: save it with the library `tokenizers`, or with save_pretrained"
-        raise Invalid(Reason.BAD_DATA, message, cause=str(error)[:100]) from error
+        raise Invalid(Reason.BAD_DATA, NOT_A_TOKENIZER, cause=str(error)[:100]) from error

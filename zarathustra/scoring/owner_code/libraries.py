@@ -9,6 +9,8 @@ from collections.abc import Iterable, Mapping
 from importlib.metadata import distributions
 from typing import Final
 
+from packaging.version import InvalidVersion, Version
+
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import FAILED_ROUND, ModelRun
 from zarathustra.core.reasons import Reason
@@ -61,6 +63,15 @@ def list_untested_libraries(names: Iterable[str] = TESTED_VERSIONS) -> list[str]
     untested = []
     for name in names:
         installed = next(iter(distributions(name=name)), None)
-        if installed and ".".join(installed.version.split(".")[:2]) not in TESTED_VERSIONS[name]:
+        if installed and not is_tested(name, installed.version):
             untested.append(f"{name} {installed.version}")
     return untested
+
+
+def is_tested(name: str, version: str) -> bool:
+    """Return whether a library's minor version is among the tested ones."""
+    try:
+        parsed = Version(version)
+    except InvalidVersion:
+        return False
+    return f"{parsed.major}.{parsed.minor}" in TESTED_VERSIONS[name]

@@ -2,11 +2,12 @@
 
 import hashlib
 import json
-import re
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final
+
+from packaging.version import Version
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -56,7 +57,7 @@ def load_release(folder: Path) -> FolderRelease:
         return RELEASE_0_6
     try:
         document = json.loads(path.read_bytes())
-        if document["format"] != FORMAT or _parse_version(document["version"]) > _parse_version(VERSION):
+        if document["format"] != FORMAT or Version(document["version"]) > Version(VERSION):
             problem = f"{folder} is from release {document['version']}, but this command is from {VERSION}"
             raise Invalid(Reason.BAD_SETTING, f"{problem}: install the later release")
         return FolderRelease(document["version"], tuple(document["formats"]), dict(document["hashes"]))
@@ -66,7 +67,3 @@ def load_release(folder: Path) -> FolderRelease:
 
 def hash_text(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:16]
-
-
-def _parse_version(version: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", version)[:3]]

@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.sandbox.process import PACKAGE_ROOT
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.owner_code.libraries import PYTHON, TESTED_PYTHONS, TESTED_VERSIONS
+from zarathustra.scoring.owner_code.libraries import PYTHON, TESTED_PYTHONS, is_tested
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT
 from zarathustra.scoring.scorer import Scorer
 
@@ -61,6 +61,6 @@ async def _find_other_python() -> tuple[str, str] | None:
         if path := shutil.which(command := f"python3.{minor}"):
             probe = await asyncio.create_subprocess_exec(path, "-I", "-c", PROBE, stdout=PIPE, stderr=DEVNULL)
             numpy_version, _, executable = (await probe.communicate())[0].decode().strip().partition(" ")
-            if numpy_version.rpartition(".")[0] in TESTED_VERSIONS["numpy"]:
+            if is_tested("numpy", numpy_version):
                 return command, executable
     return None

@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 from textwrap import dedent
+from unittest import mock
 
 import numpy as np
 import torch
@@ -11,16 +12,23 @@ import zarathustra
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.parameters import parse_model
 from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.continuous import sizing
 from zarathustra.sdk.continuous.creation import create_project
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.projects.folder import load_artefacts
+
+
+def without_repetition():
+    """Return a context in which creation leaves a small test small, so that scoring it stays quick."""
+    return mock.patch.object(sizing, "FULL_ROUND", 1)
 
 
 def create(root: Path, module, source: str, **options):
     """Write the project `root / "project"` without a network, and return its draft."""
     (root / "own.py").write_text(dedent(source))
     chosen = ContinuousOptions(**{"goal": 0, "best": 0} | options)
-    return asyncio.run(create_project(root / "project", module, None, root / "own.py", chosen, None))
+    with without_repetition():
+        return asyncio.run(create_project(root / "project", module, None, root / "own.py", chosen, None))
 
 
 def run_submission(root: Path, model, *inputs):

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from math import inf
 from pathlib import Path
 from textwrap import dedent
 from typing import Any, NamedTuple
@@ -10,12 +11,14 @@ from unittest import mock
 import numpy as np
 import torch
 
+from tests.kit.continuous import without_repetition
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Seed
 from zarathustra.files.weights import encode_weights
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.continuous import sizing
 from zarathustra.sdk.continuous.creation import create_project
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.evaluation.dry_runs import judge
@@ -48,10 +51,14 @@ def compute_own_mean(source: str, module: torch.nn.Module, rounds: int = 200) ->
 
 
 class OwnedProject:
-    def __init__(self, folder: Path, source: str, baseline: torch.nn.Module, **options: Any) -> None:
+    def __init__(
+        self, folder: Path, source: str, baseline: torch.nn.Module, *, may_repeat: bool = False, **options: Any
+    ) -> None:
         path = folder / "evaluator.py"
         path.write_text(dedent(source), encoding="utf-8")
-        with mock.patch("zarathustra.sdk.continuous.trial.secrets", token_bytes=bytes):
+        # Without a limit on the time, a slow machine chooses the same number of repetitions.
+        repeating = mock.patch.object(sizing, "REPEATING_SECONDS", inf) if may_repeat else without_repetition()
+        with mock.patch("zarathustra.sdk.continuous.trial.secrets", token_bytes=bytes), repeating:
             creating = create_project(folder / "project", baseline, None, path, ContinuousOptions(**options), None)
             self.draft = asyncio.run(creating)
         project = load_project(folder / "project", None)

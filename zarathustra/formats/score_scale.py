@@ -6,7 +6,7 @@ On chain, losses are not negative and have six decimals, so the evaluator return
 the line no special meaning. Clients read it, without running the code, to show scores in the owner's unit.
 
 With `evaluator/7`, the line also has the owner's "goal", and the evaluator returns −asinh of that product's mean. If no
-best value is known, "best" is the goal itself.
+best value is known, "best" is the goal itself. "repeats" says how often a round runs the owner's own `evaluate`.
 """
 
 import ast
@@ -18,6 +18,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
 MAX_SCALE: Final = 1e30  # an owner can publish any scale, and a huge one would overflow
+MAX_REPEATS: Final = 100_000  # each repetition calls the model
 _LINE: Final = re.compile(rb"^ZARATHUSTRA_SCORE = (\{[^\r\n{}]{1,400}\})", re.MULTILINE)
 _NAME: Final = re.compile(r"\w[\w ()%/+^'-]{0,39}")  # names appear in terminals and Markdown, so no markup or links
 
@@ -33,6 +34,7 @@ class ScoreScale:
     best: float
     scale: float
     goal: float | None = None
+    repeats: int = 1
 
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):
@@ -52,9 +54,13 @@ def find_score_scale(evaluator: bytes) -> ScoreScale | None:
     try:
         match ast.literal_eval(lines[-1].decode()) if lines else None:
             case {"name": str(name), "best": float(best) | int(best), "scale": float(scale) | int(scale), **rest}:
-                goal = rest.get("goal")
+                goal, repeats = rest.get("goal"), rest.get("repeats")
                 return ScoreScale(
-                    name, float(best), float(scale), float(goal) if isinstance(goal, int | float) else None
+                    name,
+                    float(best),
+                    float(scale),
+                    goal=float(goal) if isinstance(goal, int | float) else None,
+                    repeats=repeats if isinstance(repeats, int) and 0 < repeats <= MAX_REPEATS else 1,
                 )
     except (Invalid, SyntaxError, ValueError, TypeError, OverflowError, MemoryError, RecursionError):
         return None

@@ -9,7 +9,7 @@ def generate(rng: np.random.Generator, n: int) -> tuple[np.ndarray, np.ndarray]:
     return np.stack([angle - eccentricity * np.sin(angle), eccentricity], axis=1), angle
 
 
-def own_evaluate(model, rng):
+def evaluate(model, rng):
     """Return the model's MAE on new samples."""
     import numpy as np
 
@@ -22,21 +22,30 @@ def own_evaluate(model, rng):
 
 
 # --- Added by zarathustra.create_continuous. Operators read these settings, and call the last function. ---
-import numpy as _np
-
 ZARATHUSTRA_SCORE = {"name": "MAE", "best": 0.0, "scale": 2000.0, "goal": 0.0005}
+_globals_of_owner = globals().copy()
 SAMPLES = 2048
 CALLS = 1
 TRAINING_LOSS = "squared error"
+globals().update(_globals_of_owner)  # the settings are read from the text, so the code above keeps its own values
 
 
-def _scaled_losses(model, rng):
+def _scaled_losses(model, rng, *, own_evaluate=evaluate):
     """Return each sample's distance from the best value, times the scale."""
-    result = own_evaluate(model, rng)
+    global evaluate
+    import numpy as _np
+
+    published, evaluate = evaluate, own_evaluate  # it may refer to itself
+    try:
+        result = own_evaluate(model, rng)
+    finally:
+        evaluate = published
     values = _np.array(result[ZARATHUSTRA_SCORE["name"]] if isinstance(result, dict) else result, float, ndmin=1)
     values = values.reshape(len(values), -1).mean(axis=1)
     return (values - ZARATHUSTRA_SCORE["best"]) * ZARATHUSTRA_SCORE["scale"]
 
 
 def evaluate(model, rng):
+    import numpy as _np
+
     return -_np.arcsinh(_scaled_losses(model, rng).mean())

@@ -1,7 +1,7 @@
 """The code that lets an evaluator call the operators' model as it calls the owner's torch module.
 
-`signature` copies everything below the imports into the published evaluator, where only `_np` is defined. So the names
-are private, to avoid the owner's, and annotations are strings.
+`signature` copies everything below the imports into a function of the published evaluator, where only `_np` is
+defined. So annotations are strings.
 """
 
 from typing import Any

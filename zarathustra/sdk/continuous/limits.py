@@ -1,7 +1,7 @@
 """The size of an evaluation: its samples, calls and rounds, within the operators' budget."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from math import ceil
 from numbers import Real
 from typing import Final
@@ -11,10 +11,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, MIN_DEALT_SAMPLES
 from zarathustra.formats.python_evaluator import MOST_CALLS
-from zarathustra.formats.score_scale import ScoreScale
-from zarathustra.formats.versions import DECLARATION
 from zarathustra.formats.work import Effort, validate_budget
-from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound
+from zarathustra.sdk.continuous.own_code import OwnFile, Repetition, TrialRound
 
 LARGE_ROUND: Final = 2048  # samples; each round starts a process, so a few large ones are cheapest
 SLOW_ROUND_SECONDS: Final = 0.25
@@ -22,25 +20,24 @@ SPARE_CALLS: Final = 100  # a good policy can keep an episode going this many ti
 
 
 @dataclass(frozen=True)
-class Plan:
+class Size:
     """How operators will run an evaluator. `effort` is the most that a model may use, including the `spare_calls`."""
 
-    scale: ScoreScale
-    settings: Mapping[str, float]
     effort: Effort
+    spare_calls: int  # in each round, beyond the baseline's
     warnings: Sequence[str]
-    spare_calls: int = 0  # in each round, beyond the baseline's
+    repetition: Repetition = field(default_factory=Repetition)
 
-    def without_spare_calls(self) -> "Plan":
+    def without_spare_calls(self) -> "Size":
         return replace(self, effort=replace(self.effort, times=self.effort.times - self.spare_calls), spare_calls=0)
 
 
 def read_declared_settings(evaluator: OwnFile) -> dict[str, float]:
     """Return the settings that the owner's file declares, with expressions such as `2**12` evaluated."""
+    if evaluator.settings is not None:
+        return dict(evaluator.settings)
     names = evaluator.run_seeded(bytes(16), lambda names, _rng: names)
-    settings = ["SAMPLES", "CALLS", "LOSS_RANGE", "DIFFERENCE_RANGE", "HANDLES_NON_FINITE"]
-    if DECLARATION in evaluator.source:  # otherwise LEVEL is an ordinary name
-        settings.append("LEVEL")
+    settings = ("SAMPLES", "CALLS", "LOSS_RANGE", "HANDLES_NON_FINITE")
     return {name: float(names[name]) for name in settings if isinstance(names.get(name), Real)}
 
 

@@ -14,8 +14,8 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.limits import Plan
 from zarathustra.sdk.continuous.own_code import OwnFile, run_round
 from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.continuous.torch_model import map_arrays
@@ -52,13 +52,15 @@ PROBES: Final[tuple[tuple[str, Pattern, bool], ...]] = (
 )
 
 
-def require_no_reward_for_non_finite(file: OwnFile, signature: Signature, trial: TorchTrial, plan: Plan) -> None:
+def require_no_reward_for_non_finite(
+    file: OwnFile, signature: Signature, trial: TorchTrial, scale: ScoreScale, *, max_calls: int
+) -> None:
     """Raise Invalid(BAD_EVALUATOR) if the baseline gets a better result when its outputs are NaN or infinite."""
     for (description, pattern, is_one_call), value in product(PROBES, (nan, inf, -inf)):
-        if _Probe(file, signature, trial, plan, pattern, is_one_call).is_rewarded(value):
+        if _Probe(file, signature, trial, scale, max_calls, pattern, is_one_call).is_rewarded(value):
             raise Invalid(
                 Reason.BAD_EVALUATOR,
-                f"{file.path.name} declares HANDLES_NON_FINITE, but your module's {plan.scale.name} gets better if "
+                f"{file.path.name} declares HANDLES_NON_FINITE, but your module's {scale.name} gets better if "
                 f"{description} are {'NaN' if np.isnan(value) else value}, so a model could win by producing that. "
                 "Give such samples the worst value, as in np.where(np.isfinite(error), error.clip(max=worst), worst)",
             )
@@ -71,7 +73,8 @@ class _Probe:
     file: OwnFile
     signature: Signature
     trial: TorchTrial
-    plan: Plan
+    scale: ScoreScale
+    max_calls: int
     pattern: Pattern
     is_one_call: bool
 
@@ -95,7 +98,7 @@ class _Probe:
         chosen_call = np.random.default_rng(number).integers(len(self.trial.rounds[number].rows))
 
         def replace_outputs(result: Any) -> Any:
-            if (call := next(calls)) >= self.plan.effort.times:  # a loop may wait for an error that NaN never shows
+            if (call := next(calls)) >= self.max_calls:  # a loop may wait for an error that NaN never shows
                 raise Invalid(Reason.TOO_EXPENSIVE, "too many calls")
             if self.is_one_call and call != chosen_call:
                 return result
@@ -107,10 +110,10 @@ class _Probe:
         key = get_round_key(self.trial.seed, number)
         try:
             with np.errstate(all="ignore"), catch_warnings(action="ignore"):
-                values = run_round(self.file, self.signature, key, self.plan.scale.name, replace_outputs).values
+                values = run_round(self.file, self.signature, key, self.scale.name, replace_outputs).values
                 return self._to_loss(np.minimum(values, self.trial.highest_loss).mean())
         except Invalid:
             return inf
 
     def _to_loss(self, mean: float) -> float:
-        return float(mean - self.plan.scale.best) * self.plan.scale.scale
+        return float(mean - self.scale.best) * self.scale.scale

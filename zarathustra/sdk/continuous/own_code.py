@@ -12,7 +12,7 @@ from functools import cached_property
 from itertools import product
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 from zlib import crc32
 
 import numpy as np
@@ -23,6 +23,7 @@ from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.owner_code.messages import RoundJob
+from zarathustra.sdk.continuous.repetition import repeat
 from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.continuous.torch_model import USE_CALL, Arguments, TorchModel, list_arrays
 
@@ -33,13 +34,18 @@ EXAMPLE_ROWS: Final = 13  # unlikely to equal the size of another axis
 
 @dataclass(frozen=True)
 class OwnFile:
-    """A Python file of the owner's. Its exceptions become Invalid, with the line that raised them."""
+    """A Python file of the owner's. Its exceptions become Invalid, with the line that raised them.
+
+    A test that Zarathustra has written around the owner's code sizes its own rounds, and passes CALLS and SAMPLES as
+    `settings`. The file's constants then mean nothing to operators, and its `evaluate` is not repeated.
+    """
 
     path: Path
     source: str
     data: bytes = b""  # a data set, which `evaluate` and `generate` get as their third argument
     original_types: Mapping[str, str] = field(default_factory=dict)  # of the arrays that `data` stores in another type
     restored_types: Mapping[str, str] = field(default_factory=dict)  # those of them that the functions get back
+    settings: Mapping[str, float] | None = None
 
     @cached_property
     def tree(self) -> ast.Module:
@@ -68,10 +74,11 @@ class OwnFile:
 
     def _bind_data(self, names: dict[str, Any]) -> dict[str, Any]:
         def bind(function: Callable[..., Any]) -> Callable[..., Any]:
-            return lambda *args: function(*args, self._read_data())
+            return lambda *args: function(*args, data)
 
         if not self.data:
             return names
+        data = self._read_data()
         return names | {name: bind(names[name]) for name in ("evaluate", "generate") if name in names}
 
     def _read_data(self) -> dict[str, Array]:
@@ -90,6 +97,13 @@ class OwnFile:
             raise Invalid(Reason.EVALUATOR_ERROR, f"{place}: {type(error).__name__}: {error}") from error
 
 
+class Repetition(NamedTuple):
+    """How often a round runs `evaluate`, and the number of calls to the model after which it stops early."""
+
+    count: int = 1
+    max_calls: int = 0
+
+
 @dataclass(frozen=True)
 class TrialRound:
     """One run of the owner's `evaluate` in torch: its result, and the number of samples in each call to the model."""
@@ -97,6 +111,7 @@ class TrialRound:
     values: Array  # one number, or one for each sample
     rows: Sequence[int]
     seconds: float
+    evaluate_seconds: float  # without running the file's top level
     checksum: int  # of all inputs
     needs_adapter: bool  # whether the operators' model could not take a call as it is
     extremes: tuple[float, float]  # of the result, before the mean of each sample is taken
@@ -121,12 +136,30 @@ def run_round(
         needs_adapter |= list(map(np.shape, list_arrays(args).values())) != [one.shape for one in batches]
         return edit_outputs(signature.model.run(call))
 
-    result = evaluator.run_seeded(key, lambda names, rng: _parse_result(names["evaluate"](record, rng), metric))
+    def evaluate(names: Mapping[str, Any], rng: np.random.Generator) -> tuple[Array, float]:
+        loaded = time.thread_time()
+        return _parse_result(names["evaluate"](record, rng), metric), time.thread_time() - loaded
+
+    result, evaluate_seconds = evaluator.run_seeded(key, evaluate)
     if not rows:
         raise Invalid(Reason.BAD_EVALUATOR, "evaluate never calls the model")
-    values = result.reshape(len(result), -1).mean(axis=1) if result.size > 1 else result.reshape(())
-    extremes = float(result.min()), float(result.max())
-    return TrialRound(values, rows, time.thread_time() - started, checksum, needs_adapter, extremes)
+    seconds, extremes = time.thread_time() - started, (float(result.min()), float(result.max()))
+    return TrialRound(_average_samples(result), rows, seconds, evaluate_seconds, checksum, needs_adapter, extremes)
+
+
+def run_repeatedly(
+    evaluator: OwnFile, model: TorchModel, key: bytes, metric: str | None, repetition: Repetition
+) -> list[Array]:
+    """Return the values of each run of `evaluate` in a round that repeats it."""
+
+    def run(names: Mapping[str, Any], rng: np.random.Generator) -> Any:
+        return repeat(lambda counted: _parse_result(names["evaluate"](counted, rng), metric), model, *repetition)
+
+    return list(map(_average_samples, evaluator.run_seeded(key, run)))
+
+
+def _average_samples(result: Array) -> Array:
+    return result.reshape(len(result), -1).mean(axis=1) if result.size > 1 else result.reshape(())
 
 
 def _parse_result(result: object, metric: str | None) -> Array:

@@ -29,7 +29,6 @@ EXAMPLE_ROWS: Final = 8
 MAX_RESULT_ELEMENTS: Final = MAX_MESSAGE_BYTES // 2 // 8  # operators fill at most half a message, with float64
 TOLERANCE: Final = 1e-3  # relative to an output's size; torch's own results depend on the batch size
 ADAPTER: Final = """
-
 {library}
 
 def _adapt(model):

@@ -25,17 +25,19 @@ def describe_scoring(
     spec: ProjectSpec, prepared: PreparedEvaluator, baseline: Micro, spare_cost: str
 ) -> dict[str, str]:
     """Describe the baseline, the goal and the limits. `spare_cost` is the price of the spare calls."""
-    measure, plan = spec.measure, prepared.plan
+    measure, size = spec.measure, prepared.size
     in_torch, as_operator = prepared.trial.means.mean(), measure.to_value(baseline)
-    calls = "once" if plan.effort.times == 1 else f"{plan.effort.times:,} times"
+    calls = "once" if size.effort.times == 1 else f"{size.effort.times:,} times"
     clip = _describe_clip(prepared.trial)
     notes = {
         "baseline": f"{measure.name} {in_torch:.6g} in torch, and {as_operator:.6g} as operators compute it",
         "goal": _describe_goal(measure),
-        "limits": f"a test round may call the model {calls}, on up to {plan.effort.samples:,} samples; {clip}",
+        "limits": f"a test round may call the model {calls}, on up to {size.effort.samples:,} samples; {clip}",
     }
-    if plan.spare_calls:
-        needed = plan.effort.times - plan.spare_calls
+    if size.repetition.count > 1:
+        notes["repeats"] = f"a round runs your small test {size.repetition.count:,} times, so that rare failures show"
+    if size.spare_calls:
+        needed = size.effort.times - size.spare_calls
         notes["spare calls"] = (
             f"your test uses {needed:,} of those calls. The rest allow for longer episodes with a better model, and "
             f"add {spare_cost} to the fee. To change the limit, set CALLS in your evaluator."
@@ -43,7 +45,7 @@ def describe_scoring(
     if prepared.trial.is_stepwise and not spec.python_evaluator.handles_non_finite:
         notes["divergence"] = "one NaN or infinite output makes a model invalid, unless you set HANDLES_NON_FINITE"
     data = f"generate(rng, n), and {len(prepared.sample[0]):,} published samples" if prepared.sample else "scores only"
-    notes["failures"] = describe_visibility(plan.effort.rounds * prepared.trial.baseline.samples)
+    notes["failures"] = describe_visibility(size.effort.rounds * prepared.trial.baseline.samples)
     return {**notes, "training": f"contributors get {data}"}
 
 

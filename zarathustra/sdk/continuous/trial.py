@@ -3,7 +3,7 @@
 import re
 import secrets
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 from typing import Final, NamedTuple
 
@@ -20,7 +20,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.continuous.goals import Baseline
-from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound, run_round
+from zarathustra.sdk.continuous.own_code import OwnFile, Repetition, TrialRound, run_repeatedly, run_round
 from zarathustra.sdk.continuous.signature import Signature
 from zarathustra.sdk.evaluation.preflight import UNFINISHED
 from zarathustra.sdk.evaluation.unsandboxed import has_sandbox, score_unsandboxed
@@ -28,15 +28,21 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.telemetry.child_processes import Stopwatch
 
 ROUNDING: Final = 1e-4  # two float32 implementations may differ by this share of the baseline's loss
+MAX_RANK_SHIFT: Final = 0.29  # four standard errors of the mean of 16 ranks between 0 and 1
 
 
 @dataclass(frozen=True)
 class TorchTrial:
-    """The owner's evaluator on the owner's module, for the rounds of one seed."""
+    """The owner's evaluator on the owner's module, for the rounds of one seed.
+
+    `rounds` run `evaluate` once. If operators repeat it, `repeated` has the mean of each of its runs in each round.
+    """
 
     seed: Seed
     rounds: Sequence[TrialRound]
     highest_loss: float = inf  # the owner's own LOSS_RANGE
+    repeats: int = 1
+    repeated: Sequence[Array] = ()
 
     @property
     def values(self) -> Array:
@@ -44,6 +50,8 @@ class TorchTrial:
 
     @property
     def means(self) -> Array:
+        if self.repeated:
+            return np.array([runs.mean() for runs in self.repeated])
         return np.array([np.minimum(one.values, self.highest_loss).mean() for one in self.rounds])
 
     @property
@@ -56,7 +64,7 @@ class TorchTrial:
         extremes = [extreme for trial_round in self.rounds for extreme in trial_round.extremes]
         first = self.rounds[0]
         samples = first.values.size if first.values.ndim else max(first.rows)
-        return Baseline(self.values, self.means, (min(extremes), max(extremes)), samples)
+        return Baseline(self.values, self.means, (min(extremes), max(extremes)), samples * self.repeats)
 
 
 def get_round_key(seed: Seed, number: int) -> bytes:
@@ -87,6 +95,32 @@ def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None,
     return TorchTrial(seed, [first, *others], highest_loss)
 
 
+def repeat_trial(
+    trial: TorchTrial, evaluator: OwnFile, signature: Signature, metric: str | None, repetition: Repetition
+) -> TorchTrial | None:
+    """Run the trial's rounds with `evaluate` repeated. Return None if its later runs are another test than the first.
+
+    They are if the file keeps state, such as a counter or a list that `evaluate` uses up.
+    """
+    repeated = []
+    for number in range(len(trial.rounds)):
+        try:
+            runs = run_repeatedly(evaluator, signature.model, get_round_key(trial.seed, number), metric, repetition)
+        except Invalid as error:
+            if error.reason is Reason.BAD_SCORE:  # a rare divergence, which operators would meet too
+                raise
+            return None
+        repeated.append(np.array([np.minimum(values, trial.highest_loss).mean() for values in runs]))
+    return None if _has_drift(repeated) else replace(trial, repeats=repetition.count, repeated=repeated)
+
+
+def _has_drift(repeated: Sequence[Array]) -> bool:
+    """Return whether the rounds' first runs differ from the later ones. By ranks, a rare failure is no drift."""
+    first, later = np.array([[runs[0]] for runs in repeated]), np.concatenate([runs[1:] for runs in repeated])
+    mean_rank = (1 + np.sign(first - later).mean()) / 2 if later.size else 0.5
+    return bool(abs(mean_rank - 0.5) > MAX_RANK_SHIFT * (1 + len(first) / max(1, later.size)) ** 0.5)
+
+
 async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> OperatorTrial:
     """Score the project's files on the trial's seed, in the sandbox if this machine has one.
 
@@ -106,7 +140,7 @@ async def score_as_operator(artefacts: Artefacts, trial: TorchTrial) -> Operator
         raise explain_failure(error, has_packages=has_packages(artefacts.evaluator)) from error
     _require_agreement(artefacts, trial, scores)
     if not is_sandboxed:  # this machine also lacks the operators' fast kernels, so torch's time is the better estimate
-        seconds = sum(trial_round.seconds for trial_round in trial.rounds)
+        seconds = sum(one.seconds + (trial.repeats - 1) * one.evaluate_seconds for one in trial.rounds)
     return OperatorTrial(scores, seconds / MIN_ROUNDS, is_sandboxed)
 
 

@@ -1,41 +1,59 @@
-"""Writes the published `evaluator.py`: the owner's code, followed by a short wrapper with the operators' settings."""
+"""Writes the published `evaluator.py`: the owner's code, followed by a short wrapper with the operators' settings.
 
-import ast
+The wrapper overwrites none of the owner's names. Its imports and helpers are local, and the owner's code sees its own
+constants and its own `evaluate`. `comparison` tests that.
+"""
+
+import inspect
 import json
-import re
-from collections.abc import Mapping, Set
-from dataclasses import asdict, dataclass
-from symtable import symtable
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from textwrap import indent
 from typing import Final
 
 from zarathustra.formats.score_scale import ScoreScale
-from zarathustra.formats.versions import DECLARATION, GOAL_DECLARATION, PACKAGES_DECLARATION
-from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.formats.versions import GOAL_DECLARATION, PACKAGES_DECLARATION
+from zarathustra.sdk.continuous.own_code import OwnFile, Repetition
+from zarathustra.sdk.continuous.own_source import embed_source
+from zarathustra.sdk.continuous.repetition import repeat
 from zarathustra.store.unixfs import compute_cid
 
-RESERVED: Final = re.compile(r"\b(SAMPLES|CALLS|LOSS_RANGE|DIFFERENCE_RANGE|LEVEL|TRAINING_LOSS|HANDLES_NON_FINITE)\b")
-FUTURE: Final = re.compile(r"(?m)^from __future__ import [\w, ]+(?:#.*)?\r?\n")
+SCALED_LOSSES: Final = "_scaled_losses"  # clients call this function too, for training
 WRAPPER: Final = '''
 
 
 # --- Added by zarathustra.create_continuous. Operators read these settings, and call the last function. ---
-import numpy as _np{scipy}
-
 ZARATHUSTRA_SCORE = {scale}
+_globals_of_owner = globals().copy()
 {settings}
-{adapter}{restorer}
+globals().update(_globals_of_owner)  # the settings are read from the text, so the code above keeps its own values
+{restorer}
 
-def _scaled_losses(model, rng{data}):
+def _scaled_losses(model, rng{data}, *, own_evaluate=evaluate):
     """Return each sample's distance from the best value, times the scale."""
-    result = own_evaluate({model}, rng{own_data})
+    global evaluate
+    import numpy as _np
+{adapter}
+    published, evaluate = evaluate, own_evaluate  # it may refer to itself
+    try:
+        result = own_evaluate({model}, rng{own_data})
+    finally:
+        evaluate = published
     values = _np.array(result[ZARATHUSTRA_SCORE["name"]] if isinstance(result, dict) else result, float, ndmin=1)
     values = values.reshape(len(values), -1).mean(axis=1){clip}
     return (values - ZARATHUSTRA_SCORE["best"]) * ZARATHUSTRA_SCORE["scale"]
 
 
 def evaluate(model, rng{data}):
-    return -_np.arcsinh(_scaled_losses(model, rng{data}).mean())
+    import numpy as _np{scipy}
+
+{scoring}
 '''
+SCORE_ONCE: Final = "return -_np.arcsinh(_scaled_losses(model, rng{data}).mean())"
+SCORE_REPEATEDLY: Final = """\
+{library}
+means = repeat(lambda counted: _scaled_losses(counted, rng{data}).mean(), model, {count}, {max_calls})
+return -_np.arcsinh(_np.mean(means))"""
 RESTORE_TYPES: Final = '''
 _TYPES_TO_RESTORE = {types!r}
 
@@ -54,6 +72,7 @@ def generate(*arguments, _generate=generate, **keywords):
         _restore_types(arguments[2])
     return _generate(*arguments, **keywords)
 """
+INDENT: Final = "    "
 
 
 @dataclass(frozen=True)
@@ -69,66 +88,41 @@ class Wrapper:
     adapter: str = ""
     packed_data: bytes = b""
     imports_scipy: bool = False
+    repetition: Repetition = field(default_factory=Repetition)
 
 
 def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
     """Return the file to publish. Its first line declares the format, so the owner's lines move down by one."""
-    # The wrapper defines some names again, and the owner's code must keep its own values.
-    own = _rename_globals(evaluator) if wrapper.packed_data else _rename_everywhere(evaluator)
-    own = re.sub(r"(?m)^def +evaluate\b", "def own_evaluate", own)
-    settings, data = dict(wrapper.settings), ", data" if evaluator.data else ""
-    if data_file := wrapper.packed_data or evaluator.data:
-        settings["DATA"] = compute_cid(data_file)
-    scale = {name: value for name, value in asdict(wrapper.scale).items() if value is not None}
-    added = WRAPPER.format(
-        scale=json.dumps(scale, ensure_ascii=False),
-        settings="\n".join(
-            f"{name} = {json.dumps(value) if isinstance(value, str) else value}" for name, value in settings.items()
-        ),
-        scipy="\nimport scipy as _scipy" if wrapper.imports_scipy else "",
-        adapter=wrapper.adapter,
-        model="_adapt(model)" if wrapper.adapter else "model",
-        clip="" if wrapper.highest_loss is None else f".clip(max={wrapper.highest_loss!r})",
-        data=data,
-        restorer=_write_restorer(evaluator),
-        own_data=", _restore_types(data)" if evaluator.restored_types else data,
-    )
-    source = own.replace(DECLARATION, "").replace(GOAL_DECLARATION, "").rstrip() + added
     declaration = PACKAGES_DECLARATION if wrapper.packed_data else GOAL_DECLARATION
-    # Imports from `__future__` must come first, and take their line with them.
-    return "".join([*FUTURE.findall(source), f"{declaration}\n", FUTURE.sub("", source)]).encode()
+    parameters, data = (["model", "rng", "data"], ", data") if evaluator.data else (["model", "rng"], "")
+    added = WRAPPER.format(
+        scale=_write_scale(wrapper),
+        settings=_write_settings(wrapper.settings, wrapper.packed_data or evaluator.data),
+        restorer=_write_restorer(evaluator),
+        data=data,
+        adapter=indent(f"\n{wrapper.adapter.strip()}\n", INDENT) if wrapper.adapter else "",
+        model="_adapt(model)" if wrapper.adapter else "model",
+        own_data=", _restore_types(data)" if evaluator.restored_types else data,
+        clip="" if wrapper.highest_loss is None else f".clip(max={wrapper.highest_loss!r})",
+        scipy=f"\n{INDENT}import scipy" if wrapper.imports_scipy else "",
+        scoring=indent(_write_scoring(wrapper.repetition, data), INDENT),
+    )
+    return (embed_source(evaluator.source, declaration, parameters, set(wrapper.settings)).rstrip() + added).encode()
 
 
-def _rename_everywhere(evaluator: OwnFile) -> str:
-    source = RESERVED.sub(r"OWN_\1", evaluator.source)
-    return re.sub(r"""(?<!["'])\bDATA\b""", "OWN_DATA", source) if evaluator.data else source
+def _write_scale(wrapper: Wrapper) -> str:
+    scale = wrapper.scale
+    line = {"name": scale.name, "best": scale.best, "scale": scale.scale, "goal": scale.goal}
+    if wrapper.repetition.count > 1:
+        line["repeats"] = wrapper.repetition.count
+    return json.dumps(line, ensure_ascii=False)
 
 
-def _rename_globals(evaluator: OwnFile) -> str:
-    """Rename only the file's own global variables, because a packed module keeps its names, as in `lab.SAMPLES`."""
-    symbols = symtable(evaluator.source, evaluator.path.name, "exec").get_symbols()
-    bound = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
-    renamed = {name for name in bound if RESERVED.fullmatch(name) or name == "DATA"}
-    edits = [edit for node in ast.walk(evaluator.tree) for edit in _list_renamings(node, renamed)]
-    lines = evaluator.source.encode().splitlines(keepends=True)  # a node's column counts bytes
-    for number, column, inserted in sorted(edits, reverse=True):
-        line = lines[number - 1]
-        lines[number - 1] = line[:column] + inserted.encode() + line[column:]
-    return b"".join(lines).decode()
-
-
-def _list_renamings(node: ast.AST, renamed: Set[str]) -> list[tuple[int, int, str]]:
-    """Return the line, the column and the text of each insertion that renames a variable in this node."""
-    match node:
-        case ast.Name(id=name) | ast.arg(arg=name) if name in renamed:
-            return [(node.lineno, node.col_offset, "OWN_")]
-        case ast.alias(name=name, asname=None, end_col_offset=int(end)) if name in renamed:
-            return [(node.lineno, end, f" as OWN_{name}")]
-        case ast.alias(asname=str(name), end_col_offset=int(end)) if name in renamed:
-            return [(node.lineno, end - len(name), "OWN_")]
-        case ast.Global(names=names, end_lineno=int(line), end_col_offset=int(end)):
-            return [(line, end, f", OWN_{name}") for name in names if name in renamed]
-    return []
+def _write_settings(settings: Mapping[str, float | str], data_file: bytes) -> str:
+    if data_file:
+        settings = {**settings, "DATA": compute_cid(data_file)}
+    literals = {name: json.dumps(value) if isinstance(value, str) else value for name, value in settings.items()}
+    return "\n".join(f"{name} = {literal}" for name, literal in literals.items())
 
 
 def _write_restorer(evaluator: OwnFile) -> str:
@@ -136,3 +130,10 @@ def _write_restorer(evaluator: OwnFile) -> str:
         return ""
     restorer = RESTORE_TYPES.format(types=dict(evaluator.restored_types))
     return restorer + RESTORE_FOR_TRAINING if evaluator.find_function("generate") else restorer
+
+
+def _write_scoring(repetition: Repetition, data: str) -> str:
+    if repetition.count == 1:
+        return SCORE_ONCE.format(data=data)
+    library = inspect.getsource(repeat)
+    return SCORE_REPEATEDLY.format(library=library, data=data, count=repetition.count, max_calls=repetition.max_calls)

@@ -98,7 +98,9 @@ def write_test(
     )
     summary = f"{name}; a round has {count:,} {'episode' if count == 1 else 'episodes'} of up to {steps:,} steps"
     warnings += [*cost.check_margin(count), *rollouts.check_memory_of_episodes(factory_file)]
-    return EnvironmentTest(OwnFile(PATH, source), summary, cost.estimate_round_seconds(count), warnings)
+    return EnvironmentTest(
+        OwnFile(PATH, source, settings={"CALLS": steps}), summary, cost.estimate_round_seconds(count), warnings
+    )
 
 
 def _name_environment(made: Any) -> str:

@@ -14,7 +14,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.scoring.owner_code.messages import CPU_SECONDS
 from zarathustra.sdk.continuous.own_code import OwnFile
-from zarathustra.sdk.continuous.with_goal import SMALL_ROUND
+from zarathustra.sdk.continuous.sizing import SMALL_ROUND
 
 STEPS: Final = 64
 MAX_COUNT: Final = SMALL_ROUND  # with fewer, a fast test gets four times the rounds, each of which imports again

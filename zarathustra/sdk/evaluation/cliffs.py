@@ -20,6 +20,7 @@ from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES
 from zarathustra.formats.measures import MAX_EXPONENT, ONE
+from zarathustra.formats.score_scale import find_score_scale
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.evaluation.perturbed_baseline import PerturbedBaseline, is_small_enough
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -61,14 +62,16 @@ def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro, *, is_trus
     with closing(PerturbedBaseline(artefacts, terms.rounds, is_trusted=is_trusted)) as model:
         if (round_samples := model.count_samples()) is None:
             return CliffReport()
-        report, measure = CliffReport(round_samples * terms.rounds), artefacts.spec.measure
+        scale = find_score_scale(artefacts.evaluator)
+        runs = terms.rounds * (scale.repeats if scale else 1)  # of the owner's `evaluate`, which the search runs singly
+        report, measure = CliffReport(round_samples * runs), artefacts.spec.measure
         if measure.goal is None or not (terms.reward_rate and terms.fee):
             return report
         # The evaluator's losses are linear in the owner's metric, and a score is -asinh of their mean.
         price = terms.reward_rate * ONE / cosh(min(abs(baseline) / ONE, MAX_EXPONENT))
         fee = terms.fee / price
-        # A failure adds 1 / rounds of its jump to a test's mean. A model can save as much, and win 1 of e tests.
-        break_even = e * terms.rounds * fee
+        # A failure adds 1 / runs of its jump to a test's mean. A model can save as much, and win 1 of e tests.
+        break_even = e * runs * fee
         search = Search(max_jump=HARMLESS_FEES * break_even, min_saving=fee)
         jump = search.run(partial(model.open_attempt, rounds=get_batching(terms.rounds).size), model.size)
     if not jump:
@@ -78,7 +81,7 @@ def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro, *, is_trus
         f"{jump * round_samples * abs(measure.factor):.3g} in one, and a test has only {report.test_samples:,} samples."
         " A model that is no better on average can then win by luck."
     )
-    advice = _advise(jump / break_even * round_samples * terms.rounds, terms.rounds)
+    advice = _advise(jump / break_even * round_samples * runs, terms.rounds)
     return report._replace(warnings=(f"{warning} {advice}",))
 
 

@@ -41,8 +41,6 @@ DIVIDER: Final = "# --- Added by Zarathustra: the tokenizer, and greedy generati
 ENDING: Final = """
 
 {name} = _TextTest({settings})
-CALLS = {calls}
-SAMPLES = {samples}
 
 
 def generate(rng, n, data):
@@ -95,7 +93,7 @@ async def create_text_project(
     def fit_evaluator(traced: OwnFile, architecture: Architecture) -> OwnFile:
         nonlocal test
         test = sizing.fit_prompts(test, architecture, vocabulary, wanted)
-        return replace(traced, source=write_source(file, test))
+        return write_test(replace(traced, source=file.source), test)
 
     options = replace(
         options,
@@ -106,7 +104,7 @@ async def create_text_project(
         data=tables,
         fit_evaluator=fit_evaluator,
     )
-    evaluator = replace(file, source=write_source(file, test))
+    evaluator = write_test(file, test)
     draft = await create_project(folder, model, None, evaluator, options, network, connect)
     notes = _describe(test, tomllib.loads((folder / TERMS).read_text(encoding="utf-8"))["rounds"])
     notes |= {topic: note for topic, note in draft.notes.items() if topic not in NOTES_ON_CALLS}
@@ -114,15 +112,13 @@ async def create_text_project(
     return replace(draft, notes=notes, warnings=[*warnings, *draft.warnings])
 
 
-def write_source(file: OwnFile, test: _TextTest) -> str:
+def write_test(file: OwnFile, test: _TextTest) -> OwnFile:
     """Return the owner's file, followed by the code that generates and scores completions."""
     library = inspect.getsource(runtime).split('"""', 2)[2]
     functions = {"tasks": "tasks", "reward": "None" if test.reward is None else "reward"}
     settings = ", ".join(f"{name}={functions.get(name, value)}" for name, value in test._asdict().items())
-    ending = ENDING.format(
-        name=TEXT_TEST, settings=settings, calls=sizing.count_calls(test), samples=test.texts_in_call
-    )
-    return f"{file.source.rstrip()}\n\n\n{DIVIDER}{library}{ending}"
+    source = f"{file.source.rstrip()}\n\n\n{DIVIDER}{library}{ENDING.format(name=TEXT_TEST, settings=settings)}"
+    return replace(file, source=source, settings={"CALLS": sizing.count_calls(test), "SAMPLES": test.texts_in_call})
 
 
 def _validate_arguments(model: Any, file: OwnFile, task: TextTask, options: ContinuousOptions) -> None:

@@ -15,7 +15,7 @@ from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.work import Effort
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
 from zarathustra.sdk.continuous.limits import fits_budget
-from zarathustra.sdk.continuous.with_goal import ROUNDS
+from zarathustra.sdk.continuous.sizing import ROUNDS
 from zarathustra.sdk.text.runtime import _Task, _TextTest
 
 MAX_PROMPTS: Final = 256  # more would mostly raise the fee

@@ -10,6 +10,7 @@ import torch
 from torch import nn
 
 import zarathustra
+from tests.kit.continuous import without_repetition
 from zarathustra.chain.block_time import EthereumBlocks
 from zarathustra.cli.main import main
 from zarathustra.core.promotion import mean_score
@@ -41,7 +42,8 @@ def create(tmp_path, monkeypatch):
     def run(source, module=None, **options):
         (tmp_path / "test.py").write_text(dedent(source))
         options = {"goal": 0, "best": 0} | options
-        draft = zarathustra.create_continuous("project", module or build_line(0), None, "test.py", **options)
+        with without_repetition():
+            draft = zarathustra.create_continuous("project", module or build_line(0), None, "test.py", **options)
         return draft, load_project(tmp_path / "project", None)
 
     return run

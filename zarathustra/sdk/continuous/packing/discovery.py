@@ -21,7 +21,9 @@ from zarathustra.sdk.evaluation.unsandboxed import score_unsandboxed
 # Contributors run `generate` in the sandbox too, and it may import more than `evaluate` does.
 ALSO_GENERATE: Final = b"""
 def evaluate(model, rng, *data, _evaluate=evaluate):
-    generate(_np.random.default_rng(0), 2, *data)
+    from numpy.random import default_rng
+
+    generate(default_rng(0), 2, *data)
     return _evaluate(model, rng, *data)
 """
 

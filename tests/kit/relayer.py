@@ -201,8 +201,9 @@ class FreeEntrant:
     async def register(self) -> Entry:
         return await self.account.register(self.project_id, self.commitment)
 
-    async def predict(self) -> Placement:
-        return await self.account.put_predictions(self.project_id, encode_predictions(predict(self.model)))
+    async def predict(self, *, is_linked: bool = False) -> Placement:
+        file = encode_predictions(predict(self.model))
+        return await self.account.put_predictions(self.project_id, file, self.commitment if is_linked else b"")
 
     async def leave_model(self, min_gain: int = 1) -> Entry:
         return await self.account.put_claim(self.project_id, self.model, compute_cid(self.model), SALT, Micro(min_gain))

@@ -27,10 +27,10 @@ export async function connectRelayers(session, { id, owner }) {
   return relayers.sort((one, other) => other.offer.lends - one.offer.lends || one.isOwner - other.isOwner);
 }
 
-// A relayer that is only outdated can still report that it has nothing of the account.
+// A relayer that is only outdated can still report that it has no file or wallet of the account.
 async function mayKnowAccount({ outdated }, project) {
   const status = await outdated?.fetchStatus(project).catch(() => undefined);
-  return !status || Boolean(status.entries?.length || status.payee);
+  return !status || status.withdrawal !== "none" || listHeld({ status }).length > 0;
 }
 
 export function requireOffer({ offer }) {

@@ -47,7 +47,7 @@ async def enter(running, invitation, model: bytes, key=None) -> FreeEntrant:
     entrant = FreeEntrant(await running.sign_in(key or code.key), 1, model)
     admission = sign_admission(entrant.account.digests.holdout_domain(1), code, entrant.address)
     await entrant.account.join(1, admission)
-    await entrant.predict()
+    await entrant.predict(is_linked=True)
     await entrant.leave_encrypted()
     await entrant.account.choose(1, Choice((entrant.commitment,), 1), admission)
     return entrant

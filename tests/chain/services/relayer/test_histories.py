@@ -22,7 +22,7 @@ async def test_history_keeps_notes_and_rounded_scores_and_hides_private_ones(pre
         for baseline in (None, Baseline(-500, 50), Baseline(-900, 50)):
             await client.put_labels(1, LABELS, baseline)
         new, old = await register_all(running, contest, [BEST, GOOD])
-        placements = [await one.predict() for one in (new, old)]
+        placements = [await new.predict(), await old.predict(is_linked=True)]
         assert placements[0].baseline == (await client.fetch_board(1)).baseline == Baseline(-500, 50)
         for file_hash, text in ((keccak(encode_predictions(predict(BEST))), "typo"), (ZERO32, "木 <b>"), (ZERO32, "")):
             await new.account.put_note(1, [new.commitment], file_hash, text)

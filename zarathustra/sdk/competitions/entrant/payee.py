@@ -21,7 +21,7 @@ from zarathustra.relaying.messages import choose_sequence
 from zarathustra.relaying.responses import WithdrawalState
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
 from zarathustra.sdk.competitions.entrant.preferences import Preferences, PreferencesFile
-from zarathustra.sdk.competitions.entrant.relayer_views import RelayerView, fetch_views
+from zarathustra.sdk.competitions.entrant.relayer_views import HELD, RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import ask_relayers, choose_error, list_relayers, sign_in
@@ -198,11 +198,13 @@ class PrizeWallet:
         return informed, errors if self.file.load().is_changing_payee or not informed else []
 
     async def _can_ignore_others(self, views: Sequence[RelayerView]) -> bool:
-        """Return whether the relayers without a view, such as an outdated one, report that the account is unknown."""
+        """Return whether the relayers without a view, such as an outdated one, have no model or wallet of ours."""
         urls, place = {view.url for view in views}, (self.project_id, self.client.address)
         others = [relayer for relayer in list_relayers(self.client.reader.network) if relayer.url not in urls]
         statuses, errors = await ask_relayers(others, lambda relayer: relayer.fetch_status(*place))
-        return not errors and not any(status.entries or status.payee for status in statuses)
+        has_wallet = any(status.withdrawal is not WithdrawalState.NONE for status in statuses)
+        has_model = any(entry.state in HELD for status in statuses for entry in status.entries)
+        return not (errors or has_wallet or has_model)
 
     async def _send_from_account(self, payee: Payee) -> None:
         self.notify(_announce(payee))

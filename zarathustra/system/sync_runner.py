@@ -45,14 +45,14 @@ def _pause_running_loop() -> Iterator[None]:
     """
     loop = asyncio._get_running_loop()
     task = asyncio.current_task() if loop else None
-    if task:
+    if loop and task:
         asyncio._leave_task(loop, task)
     asyncio._set_running_loop(None)
     try:
         yield
     finally:
         asyncio._set_running_loop(loop)
-        if task:
+        if loop and task:
             asyncio._enter_task(loop, task)
 
 

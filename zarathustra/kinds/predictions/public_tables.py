@@ -8,10 +8,13 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.core.decoding import NotUnicodeError, decode_leniently
 from zarathustra.core.errors import Invalid
-from zarathustra.datasets.containers import TABLE_ENDINGS
+from zarathustra.datasets.containers import TABLE_ENDINGS, read_unpacked
 from zarathustra.datasets.features import Rows
-from zarathustra.datasets.sources import load_cells, read_cells
+from zarathustra.datasets.sources import HEAD_BYTES, MAX_TABLE_BYTES, load_cells, read_cells
+from zarathustra.datasets.tables.csv_file import split_head
+from zarathustra.datasets.tables.layout import count_matching_columns
 from zarathustra.datasets.tables.table import INDEX_COLUMNS, RawTable, Request, find_column, fold_name, sample_row_mask
 from zarathustra.kinds.predictions.ids import has_columns, join_columns, mark_first_matches, read_texts
 from zarathustra.kinds.predictions.solution import Solution
@@ -50,10 +53,23 @@ def iter_tables(files: Mapping[str, Path], solution: Solution, *, first: str = "
         for needed in (solution.id_columns, ()):  # an index of pandas is read only if it is needed
             try:
                 raw = read_cells(files[name], Request(needed, ids=ids))
-            except Invalid:  # any file may be published, whether or not it is a table
-                continue
+            except Invalid as error:
+                # Skipping a table would also skip the search for leaked labels.
+                if isinstance(error.__cause__, NotUnicodeError) and _is_table(files[name], solution):
+                    raise
+                continue  # any file may be published, whether or not it is a table
             yield name, raw
             break
+
+
+def _is_table(path: Path, solution: Solution) -> bool:
+    """Return whether a text that is not Unicode is a table, by its name or by a column of the solution."""
+    if TABLE_ENDINGS & {suffix.lower() for suffix in path.suffixes}:
+        return True
+    start = decode_leniently(read_unpacked(path, max_bytes=MAX_TABLE_BYTES)[:HEAD_BYTES])
+    needed = [*solution.id_columns, *solution.labels]
+    _, rows = split_head(start.encode(), Request(needed))
+    return any(count_matching_columns(cells, needed) for _, cells in rows[:1])
 
 
 def list_id_columns(raw: RawTable, solution: Solution) -> list[list[str]]:

@@ -145,3 +145,13 @@ def test_baseline_raises_no_warning_about_a_pipeline():
     )
     with warnings.catch_warnings(action="error", category=UserWarning):
         build_competition(table, replace(MODELS, baseline="best", metric="log-loss"))
+
+
+@pytest.mark.parametrize("name", ["test.csv", "test.txt"])
+def test_public_table_that_is_not_unicode_is_refused_because_it_could_hide_a_leak(tmp_path, name):
+    (write_data(tmp_path) / "notes.txt").write_bytes("Made in Zürich, by us.\n".encode("cp1252"))
+    build(tmp_path, make_solution())
+
+    make_solution().assign(city="Zürich").to_csv(write_data(tmp_path) / name, index=False, encoding="cp1252")
+    with pytest.raises(Invalid, match=f"line 2 is not valid UTF-8.*{name}"):
+        build(tmp_path, make_solution())

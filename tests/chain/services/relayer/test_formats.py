@@ -41,6 +41,14 @@ def declare_size(prepared: Contest) -> Contest:
     return replace(prepared, artefacts=replace(PRIZE_ARTEFACTS, evaluator=large_evaluator(DECLARED, gain="plain")))
 
 
+async def test_network_is_refused_if_its_upload_service_is_too_old_for_a_standard_format(prepared, monkeypatch):
+    monkeypatch.setattr("services.gateway.handlers.KNOWN_FORMATS", ("evaluator/2",))
+    with pytest.raises(Invalid, match="upload service is too old for evaluator/9"):
+        await validate_network(
+            prepared.reader, declare_size(prepared).artefacts, await prepared.add_deadline(PRIZE_TERMS)
+        )
+
+
 async def test_network_is_refused_if_its_upload_service_lacks_a_later_format(prepared):
     evaluator = b"from zarathustra.formats.versions import EVALUATOR_99\n"
     reader = replace(prepared.reader, network=replace(prepared.reader.network, formats=("evaluator/99",)))

@@ -12,6 +12,7 @@ from tests.kit.chain.deployment import build_record
 from zarathustra.chain import abi
 from zarathustra.chain.deployments.deployment import to_document
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.versions import STANDARD_FORMATS
 from zarathustra.sdk.network.config import parse_network_file
 
 RECORD = build_record()
@@ -58,3 +59,13 @@ def test_network_with_gateways_needs_no_ipfs_address_in_its_file() -> None:
     assert build_network_file(settings, RECORD) is None
     record = replace(RECORD, gateways=replace(RECORD.contracts[abi.GOVERNANCE], address=b"\x77" * 20))
     assert parse_network_file(build_network_file(settings, record).decode(), None).record == record
+
+
+def test_built_file_keeps_cpu_and_the_standard_formats_by_default() -> None:
+    settings = replace(SETTINGS, public_rpc_urls=("https://rpc.example",), public_gateway_urls=("https://a.example",))
+    document = json.loads(build_network_file(settings, RECORD))
+    assert (document["engines"], document["formats"]) == (["float32", "exact", "cpu"], [*STANDARD_FORMATS])
+
+    settings = replace(settings, public_engines=("float32",), public_formats=("evaluator/2", "evaluator/99"))
+    document = json.loads(build_network_file(settings, RECORD))
+    assert (document["engines"], document["formats"]) == (["float32"], [*STANDARD_FORMATS, "evaluator/99"])

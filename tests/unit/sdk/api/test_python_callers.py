@@ -49,7 +49,11 @@ def test_sentence_without_a_python_equivalent_stays_whole(text):
 def test_advice_names_only_calls_and_arguments_that_exist():
     paths = [call.rpartition(".") for call in COMPETITION_CALLS.values()]
     functions = [getattr(OWNERS[owner], name) for owner, _, name in paths]
-    functions += [zarathustra.SubmissionHandle.extend, zarathustra.ProjectHandle.invite]
+    functions += [
+        zarathustra.SubmissionHandle.extend,
+        zarathustra.ProjectHandle.invite,
+        zarathustra.create_module_competition,
+    ]
     parameters = {name for function in functions for name in inspect.signature(function).parameters}
     assert {*KEYWORDS.values(), *(switch.partition("=")[0] for switch in SWITCHES.values())} <= parameters
 

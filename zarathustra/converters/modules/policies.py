@@ -24,6 +24,7 @@ from zarathustra.files.sb3 import NORMALIZER
 STATISTICS: Final = ("mean", "var", "count")
 OWN_EVALUATOR: Final = "Write your own evaluate(model, rng), and pass it with a torch module and `packages=[]`"
 RECURRENT: Final = f"the policy is recurrent, but `env` carries no state from one step to the next. {OWN_EVALUATOR}"
+MASKED: Final = f"the policy needs action masks, which `env` does not pass. {OWN_EVALUATOR}"
 
 
 class Normalizer(nn.Module):
@@ -139,7 +140,7 @@ def _require_stateless(policy: Any) -> None:
     if hasattr(policy, "lstm_actor"):
         raise Invalid(Reason.BAD_ARGUMENT, RECURRENT)
     if "action_masks" in inspect.signature(policy.predict).parameters:
-        raise Invalid(Reason.BAD_ARGUMENT, f"the policy needs action masks, which `env` does not pass. {OWN_EVALUATOR}")
+        raise Invalid(Reason.BAD_ARGUMENT, MASKED)
 
 
 def _score_actions(policy: Any, inputs: Any) -> Tensor:

@@ -1,16 +1,19 @@
 """The owner's Stable-Baselines3 model: checks it against the environment, describes it, and loads a saved one."""
 
 import inspect
+import json
 from collections.abc import Mapping
+from copy import deepcopy
 from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
+from zipfile import ZipFile
 
 import numpy as np
 
 from zarathustra.converters.loading import summarize
-from zarathustra.converters.modules.policies import can_sample
+from zarathustra.converters.modules.policies import MASKED, RECURRENT, can_sample
 from zarathustra.converters.modules.vec_envs import find_vec_normalize
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -26,6 +29,9 @@ ALGORITHMS: Final = {
     "target_entropy": "SAC",
     "policy_delay": "TD3",
 }
+UNSUPPORTED_MODULES: Final = {"sb3_contrib.common.maskable.": MASKED, "sb3_contrib.common.recurrent.": RECURRENT}
+# The replay buffer serves only training. That of HER cannot even be built without an environment.
+NO_REPLAY_BUFFER: Final[dict[str, Any]] = {"buffer_size": 1, "replay_buffer_class": None, "replay_buffer_kwargs": {}}
 
 
 def validate_model(model: Any, env: Any, *, sample: bool) -> None:
@@ -91,15 +97,26 @@ def _write_setting(value: Any) -> str:
 def load_saved_model(path: Path, statistics: Path | None, env: Any) -> Any:
     """Load the owner's own files of `model.save` and `VecNormalize.save`. Both are pickles, which can run code."""
     try:
+        with ZipFile(path) as archive:
+            name = _name_algorithm(json.loads(archive.read("data")))
         library, vec_env = import_module("stable_baselines3"), import_module("stable_baselines3.common.vec_env")
-        saved, _, _ = import_module("stable_baselines3.common.save_util").load_from_zip_file(path, device="cpu")
-        if (name := next((name for key, name in ALGORITHMS.items() if key in (saved or ())), None)) is None:
-            raise ValueError(f"it is none of {', '.join(ALGORITHMS.values())}; load it in Python instead")
         build = partial(build_environment, env)
         venv = statistics and vec_env.VecNormalize.load(statistics, vec_env.DummyVecEnv([build]))
-        return getattr(library, name).load(path, venv, device="cpu", custom_objects={"buffer_size": 1})
+        return getattr(library, name).load(path, venv, device="cpu", custom_objects=deepcopy(NO_REPLAY_BUFFER))
     except Invalid:
         raise
     except Exception as error:  # unpickling may raise anything
         why = f"{path.name} cannot be loaded as a model of Stable-Baselines3: {summarize(error)}"
         raise Invalid(Reason.BAD_ARGUMENT, why) from error
+
+
+def _name_algorithm(saved: Mapping[str, Any]) -> str:
+    """Return the algorithm of a saved model's attributes, in which each pickled class also names its module."""
+    modules = [str(value.get("__module__")) for value in saved.values() if isinstance(value, dict)]
+    for prefix, why in UNSUPPORTED_MODULES.items():
+        if any(module.startswith(prefix) for module in modules):
+            raise Invalid(Reason.BAD_ARGUMENT, why)
+    name = next((name for key, name in ALGORITHMS.items() if key in saved), None)
+    if name is None or any(module.startswith("sb3_contrib.") for module in modules):
+        raise ValueError(f"it is none of {', '.join(ALGORITHMS.values())}; load it in Python instead")
+    return name

@@ -6,11 +6,11 @@ Names are resolved by their present values, so a notebook works, and the rest of
 import ast
 import inspect
 import linecache
-import re
 import sys
 from argparse import Namespace
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from math import isfinite
 from pathlib import Path
 from types import ModuleType
@@ -20,7 +20,8 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.continuous.model_source import find_function_node, is_installed, list_global_names
+from zarathustra.sdk.continuous.model_source import find_function_node, is_installed
+from zarathustra.sdk.environments.renaming import list_global_variables, rename_globals
 
 USE_PACKAGES: Final = "Move the environment into a module of its own, and name that in `packages`"
 MAX_LITERAL_ELEMENTS: Final = 4096
@@ -46,6 +47,11 @@ class Definitions:
         """Return an expression for a plain value, a function or a class, and define the names in it."""
         if (literal := self._write_literal(value)) is not None:
             return literal
+        if isinstance(value, partial):
+            self.imports.add("import functools")
+            arguments = [self.express(argument) for argument in (value.func, *value.args)]
+            arguments += [f"{name}={self.express(argument)}" for name, argument in value.keywords.items()]
+            return f"functools.partial({', '.join(arguments)})"
         if inspect.isfunction(value) and value.__name__ == "<lambda>":
             node = self._find_node(value)
             return self._adopt(ast.unparse(node), node, _read_namespace(value))
@@ -56,11 +62,11 @@ class Definitions:
     def _define(self, name: str, value: Any, namespace: Mapping[str, Any]) -> str:
         """Bind a name to a value, and return the name that it has in the new file."""
         bound = self._rename(name)
-        if name in self._values:
-            if self._values[name] is not value:
+        if bound in self._values:
+            if self._values[bound] is not value:
                 raise Invalid(Reason.BAD_ARGUMENT, f"the environment uses two things named {name}: rename one")
             return bound
-        self._values[name] = value
+        self._values[bound] = value
         origin = getattr(value, "__module__", None)
         if isinstance(value, ModuleType):
             self.imports.add(_add_alias(f"import {value.__name__}", value.__name__, bound))
@@ -107,7 +113,7 @@ class Definitions:
 
     def _adopt(self, source: str, node: Any, namespace: Mapping[str, Any]) -> str:
         """Define the global names of some code, and return the code with their new names."""
-        names = list_global_names(node)
+        names = list_global_variables(source)
         if "__file__" in names or any(isinstance(part, ast.ImportFrom) and part.level for part in ast.walk(node)):
             raise Invalid(Reason.BAD_ARGUMENT, f"the environment needs the files beside its source. {USE_PACKAGES}")
         if type(namespace.get("annotations")).__module__ == "__future__":
@@ -115,9 +121,7 @@ class Definitions:
         for name in sorted(names & namespace.keys() - {"__name__"}):
             self._define(name, namespace[name], namespace)
         self.imports.update(f"import {name}" for name in _iter_submodules(node, namespace))
-        for name in self._values.keys() & self._reserved:
-            source = re.sub(rf"""(?<![\w."']){name}\b(?!=[^=])""", self._rename(name), source)
-        return source
+        return rename_globals(source, {name: self._rename(name) for name in self._reserved})
 
     def _rename(self, name: str) -> str:
         prefix = "MY_" if name.isupper() else "my_"

@@ -1,7 +1,9 @@
 """Writes the evaluator's `make_env()`, which builds the owner's environment in a process that knows nothing else."""
 
 import inspect
+import sys
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
@@ -25,7 +27,7 @@ def build_environment(env: Environment) -> Any:
     """Return a new instance of the owner's environment. Raises Invalid if `env` does not describe one."""
     import gymnasium
 
-    if not (isinstance(env, str) or inspect.isfunction(env) or inspect.isclass(env)):
+    if not (isinstance(env, str | partial) or inspect.isfunction(env) or inspect.isclass(env)):
         why = "`env` must be an environment's id, or a function without arguments that builds it"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}, because operators build their own. Found a {type(env).__name__}")
     try:
@@ -44,9 +46,7 @@ def build_environment(env: Environment) -> Any:
 
 def write_factory(env: Environment, made: Any, packages: Collection[str], time_limit: int | None) -> str:
     """Return the imports, the definitions and `make_env`, which adds a `time_limit`. `made` is an instance of `env`."""
-    scripts = {"__main__"}
-    if not isinstance(env, str) and not is_importable(env.__module__, packages):
-        scripts.add(env.__module__)
+    scripts = {"__main__", *(name for name in _list_modules(env) if not is_importable(name, packages))}
     definitions = Definitions(scripts, RESERVED)
     definitions.imports.update(["import gymnasium", "import numpy as np"])
     if isinstance(env, str):
@@ -66,6 +66,14 @@ def write_factory(env: Environment, made: Any, packages: Collection[str], time_l
     return "\n\n\n".join(filter(None, parts))
 
 
+def _list_modules(value: Any) -> list[str]:
+    """Return the module that defines a function or a class, or the modules of a `partial` and its arguments."""
+    if isinstance(value, partial):
+        return [name for part in (value.func, *value.args, *value.keywords.values()) for name in _list_modules(part)]
+    is_definition = inspect.isfunction(value) or inspect.isclass(value)
+    return [value.__module__] if is_definition and value.__module__ not in sys.stdlib_module_names else []
+
+
 def _write_registration(used: Any, definitions: Definitions, scripts: Collection[str]) -> str:
     """Return code that registers an id, which the owner's script may have done by an import or a call of its own."""
     import gymnasium
@@ -73,14 +81,15 @@ def _write_registration(used: Any, definitions: Definitions, scripts: Collection
     spec = used and gymnasium.registry.get(used.id)
     if spec is None or f'id="{spec.id}"' in inspect.getsource(gymnasium.envs):
         return ""
-    is_named = isinstance(spec.entry_point, str)
-    creator = gymnasium.envs.registration.load_env_creator(spec.entry_point) if is_named else spec.entry_point
-    is_copied = creator.__module__ in scripts
-    if not is_copied:
-        definitions.imports.add(f"import {creator.__module__}")
+    entry_point = spec.entry_point
+    is_named = isinstance(entry_point, str)
+    creator = gymnasium.envs.registration.load_env_creator(str(entry_point)) if is_named else entry_point
+    modules = _list_modules(creator) or [creator.__module__]
+    is_copied = any(name in scripts for name in modules)
+    definitions.imports.update(f"import {name}" for name in modules if name not in scripts)
     settings = {"max_episode_steps": spec.max_episode_steps, "kwargs": spec.kwargs}
     try:
-        arguments = [definitions.express(spec.entry_point if is_named and not is_copied else creator)]
+        arguments = [definitions.express(entry_point if is_named and not is_copied else creator)]
         arguments += [f"{name}={definitions.express(value)}" for name, value in settings.items() if value]
     except Invalid:
         if is_copied:

@@ -13,7 +13,7 @@ from zarathustra.sdk.environments.definitions import Definitions
 
 SCRIPT = """
 from __future__ import annotations
-import argparse, os.path, xml.dom
+import argparse, functools, os.path, xml.dom
 from dataclasses import dataclass
 from math import sqrt as root
 import numpy as np
@@ -49,6 +49,17 @@ def enclose(offset):
 thunk = enclose(10)
 short = lambda: make_env()[0]
 
+bound = functools.partial(enclose(1))
+scaled = functools.partial(lambda size, CALLS: size * CALLS, 2, CALLS=7)
+RESETS = 0
+
+def counts():
+    global RESETS
+    RESETS += 1
+
+def describes():
+    return "at most 3 CALLS per day", dict(CALLS = CALLS)
+
 def reads_arguments():
     return arguments.size
 
@@ -80,7 +91,7 @@ def recreate(function):
     return eval(expression, names), source  # noqa: S307
 
 
-@pytest.mark.parametrize("name", ["make_env", "thunk", "short"])
+@pytest.mark.parametrize("name", ["make_env", "thunk", "short", "bound", "scaled", "counts", "describes"])
 def test_recreated_function_returns_the_same(script, name):
     function, source = recreate(getattr(script, name))
     assert function() == getattr(script, name)()

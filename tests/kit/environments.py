@@ -1,6 +1,7 @@
 """Environments and helpers for the tests of `env=`. Import this only through the fixture `kit`."""
 
 from contextlib import closing
+from functools import partial
 
 import gymnasium as gym
 import numpy as np
@@ -10,12 +11,13 @@ from gymnasium import spaces
 from stable_baselines3.common.evaluation import evaluate_policy
 from stable_baselines3.common.monitor import Monitor
 from stable_baselines3.common.torch_layers import BaseFeaturesExtractor
-from stable_baselines3.common.vec_env import DummyVecEnv, VecNormalize
+from stable_baselines3.common.vec_env import DummyVecEnv, VecEnvWrapper, VecNormalize
 
 from zarathustra import Episodes
 from zarathustra.converters.modules.policies import Policy
 from zarathustra.files.sb3 import is_sb3_model
 from zarathustra.sdk.continuous.torch_model import TorchModel
+from zarathustra.sdk.environments.checks import score_original, validate_environment
 from zarathustra.sdk.environments.evaluator import write_test
 from zarathustra.sdk.environments.factory import build_environment
 
@@ -81,6 +83,53 @@ class Centering(gym.ObservationWrapper):
         return observation - self.mean
 
 
+class Weekdays(gym.RewardWrapper):
+    days = 0
+
+    def reset(self, **options):
+        type(self).days += 1
+        return self.env.reset(**options)
+
+    def reward(self, reward):
+        return reward + self.days % 7
+
+
+class Unseeded(gym.RewardWrapper):
+    """Pays more after a reset without a seed."""
+
+    def reset(self, *, seed=None, options=None):
+        self.factor = 9 if seed is None else 1
+        return self.env.reset(seed=seed)
+
+    def reward(self, reward):
+        return self.factor * reward
+
+
+class Goals(Matching):
+    """Has the observations that HER needs."""
+
+    def __init__(self):
+        super().__init__("box", "box")
+        names = ("observation", "achieved_goal", "desired_goal")
+        self.observation_space = spaces.Dict({name: build_space("box") for name in names})
+
+
+class VecScaling(VecEnvWrapper):
+    def __init__(self, venv, observations=1, actions=1, rewards=1):
+        super().__init__(venv)
+        self.factors = observations, actions, rewards
+
+    def reset(self):
+        return self.factors[0] * self.venv.reset()
+
+    def step_async(self, actions):
+        self.venv.step_async(self.factors[1] * actions)
+
+    def step_wait(self):
+        observations, rewards, *rest = self.venv.step_wait()
+        return self.factors[0] * observations, self.factors[2] * rewards, *rest
+
+
 class PixelFeatures(BaseFeaturesExtractor):
     def __init__(self, space):
         super().__init__(space, 24)
@@ -118,6 +167,14 @@ def centering():
     return Centering(pole())
 
 
+def weekdays():
+    return Weekdays(pole())
+
+
+def unseeded():
+    return Unseeded(gym.make("CartPole-v0", max_episode_steps=5))  # Gymnasium warns of the old version
+
+
 def same_seed():
     return SameSeed(pole())
 
@@ -142,6 +199,13 @@ def write(model, env, **settings):
     module = Policy(model) if is_sb3_model(model) else model
     with closing(build_environment(env)) as made:
         return write_test(env, made, Episodes(**{"count": 4} | settings), module, None, ()), module
+
+
+def check(model, env, **settings):
+    """Run creation's checks of an environment and a model, and return the model's sequential returns."""
+    test, make = write(model, env, **settings)[0], partial(build_environment, env)
+    validate_environment(test, make)
+    return score_original(model, test, make, Episodes(**settings))
 
 
 def play(test, module, seed=0):

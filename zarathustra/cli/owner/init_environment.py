@@ -12,7 +12,8 @@ from zarathustra.cli.context import FILE
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-ENVIRONMENT_OPTIONS: Final = ("episodes", "max_steps", "samples_actions", "vec_normalize")  # each needs --env
+# Each of these needs --env.
+ENVIRONMENT_OPTIONS: Final = ("episodes", "max_steps", "samples_actions", "vec_normalize", "differs_from_training")
 
 
 def environment_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -45,6 +46,11 @@ def environment_options(command: Callable[..., None]) -> Callable[..., None]:
             "samples_actions",
             is_flag=True,
             help="With --env: sample the actions. By default, the policy takes its best one.",
+        ),
+        click.option(
+            "--differs-from-training",
+            is_flag=True,
+            help="With --env: accept a saved model that does far worse than it did in training.",
         ),
     )
     for option in reversed(options):

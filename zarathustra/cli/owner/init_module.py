@@ -222,7 +222,10 @@ def init_from_module(folder: Path, given: Mapping[str, Any], network: Network | 
         env = find_environment(given["env"]) if "env" in given else None
         model, source = _load_model(given, env)
         episodes = Episodes(
-            count=given.get("episodes"), max_steps=given.get("max_steps"), sample="samples_actions" in given
+            count=given.get("episodes"),
+            max_steps=given.get("max_steps"),
+            sample="samples_actions" in given,
+            differs_from_training="differs_from_training" in given,
         )
         test = given["evaluator"] if env is None else EnvironmentTask(env, episodes)
         settings = {field.name: given[field.name] for field in fields(ContinuousOptions) if field.name in given}

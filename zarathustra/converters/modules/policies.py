@@ -12,10 +12,10 @@ import torch
 from torch import Tensor, nn
 
 from zarathustra.converters.modules.vec_envs import (
-    check_statistics,
     check_wrappers,
     find_vec_normalize,
     list_statistics,
+    validate_statistics,
 )
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -122,11 +122,14 @@ class Policy(nn.Module):
         if isinstance(normalizer := self._modules.get(NORMALIZER), Normalizer):
             normalizer.write_to(find_vec_normalize(model))
         model._last_obs = model._last_original_obs = None  # they belong to the old statistics; `learn` then resets
+        model.ep_info_buffer = None  # the returns of the old weights
 
 
 def read_trained_policy(model: Any) -> tuple[Policy, list[str]]:
     """Return the policy of a model whose weights will be scored, and warnings. Raises Invalid if they would mislead."""
-    return Policy(model), [*check_wrappers(model), *check_statistics(model)]
+    policy, warnings = Policy(model), check_wrappers(model)
+    validate_statistics(model)
+    return policy, warnings
 
 
 def can_sample(policy: Any) -> bool:

@@ -5,14 +5,19 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
+from copy import copy, deepcopy
 from importlib import import_module
 from typing import Any, Final
+
+import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-# These either leave observations and actions as they are, or `Policy` repeats what they do.
-KNOWN_WRAPPERS: Final = ("VecNormalize", "VecTransposeImage", "VecMonitor", "VecCheckNan", "VecVideoRecorder")
+# Like VecNormalize, these either leave observations and actions as they are, or `Policy` repeats what they do.
+KNOWN_WRAPPERS: Final = ("VecTransposeImage", "VecMonitor", "VecCheckNan", "VecVideoRecorder")
+TRIAL_STEPS: Final = 8
+FEW_OBSERVATIONS: Final = 100  # too few for a mean and a variance
 RESTORE: Final = (
     "Load the model with its statistics, as in `PPO.load(path, VecNormalize.load(statistics_path, venv))`, or give "
     "`project init` the option --vec-normalize"
@@ -28,52 +33,96 @@ def find_vec_normalize(model: Any) -> Any:
     return found[0] if found else None
 
 
-def check_wrappers(model: Any) -> list[str]:
-    """Warn of the wrappers that operators do not run. Raises Invalid for one that certainly changes observations."""
-    if _has_gymnasium_statistics(model):
+def validate_wrappers(model: Any) -> None:
+    """Raise Invalid for a wrapper without which the model's weights cannot be used."""
+    if is_wrapped_in(model, "NormalizeObservation"):
         why = "the model's environment has a NormalizeObservation wrapper, whose statistics would be lost"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {USE_VEC_NORMALIZE}")
-    warnings = []
-    for wrapper in _iter_wrappers(model):
-        name = type(wrapper).__name__
-        if name in KNOWN_WRAPPERS:
-            continue
+    for wrapper in list_unknown_wrappers(model):
         if wrapper.observation_space != wrapper.venv.observation_space:
             raise Invalid(
                 Reason.BAD_ARGUMENT,
-                f"the model sees its environment through {name}, which operators do not run. Use a Gymnasium wrapper, "
-                "such as FrameStackObservation, in the project's own environment, and train the model on that",
+                f"the model sees its environment through {type(wrapper).__name__}, which operators do not run. Use a "
+                "Gymnasium wrapper, such as FrameStackObservation, in the project's own environment, and train the "
+                "model on that",
             )
-        warnings.append(f"Operators do not run {name}. If it changes observations or actions, they get another score.")
-    return warnings
 
 
-def check_statistics(model: Any) -> list[str]:
-    """Raise Invalid if a trained model has lost the statistics of its VecNormalize, and warn if it may have."""
+def check_wrappers(model: Any) -> list[str]:
+    """Validate the wrappers, and warn of one that changes observations or actions, as an augmentation may."""
+    validate_wrappers(model)
+    return [
+        f"{name} changes the model's {subject}, and operators do not run it, so they get another score."
+        for name, subject in find_changes(model)
+        if subject != "rewards"  # a contributor may shape them
+    ]
+
+
+def find_changes(model: Any) -> Iterator[tuple[str, str]]:
+    """Yield the name of each VecEnv wrapper that operators lack, with what it changes when a copy of it is tried."""
+    for wrapper in list_unknown_wrappers(model):
+        with suppress(Exception):  # the owner's wrapper may hold an open file, or need its own environment
+            yield from ((type(wrapper).__name__, subject) for subject in _try_wrapper(wrapper))
+
+
+def _try_wrapper(wrapper: Any) -> list[str]:
+    """Put a copy of a wrapper around a stand-in that returns random data, and return what does not pass unchanged."""
+    is_same = import_module("gymnasium.utils.env_checker").data_equivalence
+    batch_space = import_module("gymnasium.vector.utils").batch_space
+    inner, count = copy(wrapper.venv.unwrapped), wrapper.num_envs
+    seen, chosen = (batch_space(space, count) for space in (wrapper.observation_space, wrapper.action_space))
+    seen.seed(0)
+    chosen.seed(0)
+    received: list[Any] = []
+    observations, rewards = seen.sample(), np.zeros(count, np.float32)
+    inner.reset = lambda: deepcopy(observations)
+    inner.step_async = received.append
+    inner.step_wait = lambda: (deepcopy(observations), rewards.copy(), np.zeros(count, bool), [{} for _ in rewards])
+    trial = object.__new__(type(wrapper))
+    replacements = {id(wrapper): trial, id(wrapper.venv): inner, id(wrapper.class_attributes): wrapper.class_attributes}
+    vars(trial).update(deepcopy(vars(wrapper), replacements))
+
+    trial.reset()
+    changes = set()
+    for step in range(TRIAL_STEPS):
+        observations, actions = seen.sample(), chosen.sample()
+        rewards[:] = (-2.0) ** step
+        found_observations, found_rewards, _, _ = trial.step(deepcopy(actions))
+        if not is_same(found_observations, observations):
+            changes.add("observations")
+        if not np.array_equal(received[-1], actions):
+            changes.add("actions")
+        if not np.array_equal(found_rewards, rewards):
+            changes.add("rewards")
+    return sorted(changes)
+
+
+def is_reloaded(model: Any) -> bool:
+    """Return whether a model has not been trained in the environment that it has now."""
+    return model.get_env() is None or model._last_obs is None
+
+
+def validate_statistics(model: Any) -> None:
+    """Raise Invalid if a trained model shows that it has lost the statistics of its VecNormalize.
+
+    A saved off-policy model does not show whether it had any. Only its return can tell.
+    """
     # `learn` sets this if it has a VecNormalize, and always in an off-policy algorithm. It survives `save` and `load`.
     if model._last_original_obs is None:
-        return []
-    is_reloaded = model.get_env() is None or model._last_obs is None
+        return
     if vec_normalize := find_vec_normalize(model):
         seen = min(running.count for running in list_statistics(vec_normalize).values())
-        if seen < 1:
-            why = "the model is trained, but its VecNormalize is new, and has no statistics"
+        if seen < 1 or (is_reloaded(model) and seen < min(FEW_OBSERVATIONS, model.num_timesteps / 2)):
+            why = f"the model is trained, but its VecNormalize is new, and has seen {seen:,.0f} observations"
             raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {RESTORE}")
-        if is_reloaded and seen < model.num_timesteps / 2:
-            counts = f"{model.num_timesteps:,} steps, but its VecNormalize has seen only {seen:,.0f} observations"
-            return [f"The model was trained for {counts}. {RESTORE}."]
-        return []
-    if model.get_vec_normalize_env() is not None or not _has_real_observations(model):
-        return []
-    if not hasattr(model, "replay_buffer"):
+        return
+    is_on_policy = not hasattr(model, "replay_buffer")
+    if is_on_policy and model.get_vec_normalize_env() is None and _has_real_observations(model):
         raise Invalid(
             Reason.BAD_ARGUMENT,
             f"the model was trained with VecNormalize, but now has none. {RESTORE}. If it normalized only rewards, "
             "wrap the environment in `VecNormalize(venv, norm_obs=False)`",
         )
-    if is_reloaded:
-        return [f"If this saved model was trained with VecNormalize, its statistics are now missing. {RESTORE}."]
-    return []
 
 
 def list_statistics(vec_normalize: Any) -> dict[str, Any]:
@@ -93,10 +142,17 @@ def _is_a(value: object, class_name: str) -> bool:
     return isinstance(value, getattr(import_module("stable_baselines3.common.vec_env"), class_name))
 
 
-def _has_gymnasium_statistics(model: Any) -> bool:
+def list_unknown_wrappers(model: Any) -> list[Any]:
+    """Return the VecEnv wrappers that may do something that operators do not."""
+    wrappers = [wrapper for wrapper in _iter_wrappers(model) if not _is_a(wrapper, "VecNormalize")]
+    return [wrapper for wrapper in wrappers if type(wrapper).__name__ not in KNOWN_WRAPPERS]
+
+
+def is_wrapped_in(model: Any, wrapper_name: str) -> bool:
+    """Return whether the model's environment has this one of Gymnasium's wrappers."""
     # The model may have no environment, or one whose worker processes have ended.
     with suppress(AttributeError, OSError, EOFError):
-        return any(model.get_env().env_is_wrapped(import_module("gymnasium.wrappers").NormalizeObservation))
+        return any(model.get_env().env_is_wrapped(getattr(import_module("gymnasium.wrappers"), wrapper_name)))
     return False
 
 

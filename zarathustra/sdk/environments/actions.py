@@ -22,6 +22,10 @@ SAMPLES_ITSELF: Final = (
     "the module returns other outputs each time, but operators need a function of the observations. Pass a `call=` "
     "that returns its logits or mean actions. To sample from those, also pass `episodes=Episodes(sample=True)`"
 )
+AMBIGUOUS_OUTPUTS: Final = (
+    "several outputs of the module have the shape of its actions. Select one with `call` (--call), as in "
+    "`call=lambda agent, x: agent(x)[0]`"
+)
 
 
 def validate_spaces(env: Any) -> None:
@@ -65,26 +69,26 @@ def write_batch(space: Any, item: str = "observation") -> str:
     return f"np.array({rows}, {str(space.dtype)!r}).reshape{(-1, *map(int, space.shape))}".replace("(-1,)", "(-1)")
 
 
-def write_choice(env: Any, module: nn.Module, example: object, *, sample: bool) -> tuple[list[str], list[str]]:
-    """Return the statements that turn `batch` into a row of actions for each episode, and warnings.
+def write_choice(env: Any, module: nn.Module, example: object, *, sample: bool) -> tuple[list[str], TorchModel]:
+    """Return the statements that turn `batch` into a row of actions for each episode, and the model that they call.
 
     Raises Invalid if the module does not map this environment's observations to its actions.
     """
     from gymnasium import spaces
 
-    space, warnings = env.action_space, []
+    space = env.action_space
     takes_noise = sample and isinstance(space, spaces.Box)
     call = "model(batch, rng.standard_normal((count, *space.shape)))" if takes_noise else "model(batch)"
-    outputs = _try_module(env, module, example, takes_noise=takes_noise)
+    model, outputs = _try_module(env, module, example, takes_noise=takes_noise)
     (path, output), *others = outputs.items()
     if (choice := _choose(space, output, sample=sample)) is None:
         raise Invalid(Reason.BAD_SHAPE, _explain_mismatch(space, output, sample=sample))
     if any(_choose(space, other, sample=sample) for _, other in others):
-        warnings.append("The module's first output is taken as its actions. To choose another, pass `call=`.")
+        raise Invalid(Reason.BAD_SHAPE, AMBIGUOUS_OUTPUTS)
     lines = [f"outputs = {call}{''.join(f'[{key!r}]' for key in path)}", *choice]
     if isinstance(space, spaces.MultiBinary):  # the library's own `predict` returns floats
         lines[-1] += ".astype(np.float32)" if isinstance(module, Policy) else ".astype(space.dtype)"
-    return lines, warnings
+    return lines, model
 
 
 def _choose(space: Any, output: Array, *, sample: bool) -> list[str] | None:
@@ -132,8 +136,10 @@ def _explain_mismatch(space: Any, output: Array, *, sample: bool) -> str:
     return f"the module returns {found}, but for each, the actions {space} need {wanted}. Select them with `call=`"
 
 
-def _try_module(env: Any, module: nn.Module, example: object, *, takes_noise: bool) -> Mapping[Any, Array]:
-    """Return the module's outputs for some first observations. Raises Invalid unless it is a pure function of them."""
+def _try_module(
+    env: Any, module: nn.Module, example: object, *, takes_noise: bool
+) -> tuple[TorchModel, Mapping[Any, Array]]:
+    """Return the model and its outputs for some first observations. Raises Invalid unless it is a pure function."""
     is_recurrent = any(isinstance(layer, nn.RNNBase | nn.RNNCellBase) for layer in module.modules())
     observations = [deepcopy(env.reset(seed=seed)[0]) for seed in range(ROWS)]
     model = TorchModel(module, example)
@@ -157,4 +163,4 @@ def _try_module(env: Any, module: nn.Module, example: object, *, takes_noise: bo
     if not outputs:
         why = f"the module returns a {type(result).__name__}. Pass a `call=` that returns its logits or mean actions"
         raise Invalid(Reason.BAD_SHAPE, why)
-    return outputs
+    return model, outputs

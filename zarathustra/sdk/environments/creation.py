@@ -1,15 +1,18 @@
 """Prepares an environment and a Stable-Baselines3 model for the ordinary creation of a continuous project."""
 
-from contextlib import closing
+import warnings
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
 from torch import nn
 
-from zarathustra.converters.modules.policies import Policy, read_trained_policy
-from zarathustra.converters.modules.vec_envs import check_wrappers
+from zarathustra.converters.modules.policies import Policy
+from zarathustra.converters.modules.vec_envs import check_wrappers, validate_statistics, validate_wrappers
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.files.sb3 import is_sb3_model
@@ -18,18 +21,17 @@ from zarathustra.sdk.continuous.drafts import ContinuousDraft, ContinuousOptions
 from zarathustra.sdk.continuous.packing.installed import importing_beside
 from zarathustra.sdk.continuous.torch_model import apply_call
 from zarathustra.sdk.environments.algorithms import describe_model, validate_model
+from zarathustra.sdk.environments.checks import score_original, validate_environment
 from zarathustra.sdk.environments.episodes import Episodes
 from zarathustra.sdk.environments.evaluator import PATH, write_test
 from zarathustra.sdk.environments.factory import build_environment
+from zarathustra.sdk.environments.independence import FIXED_EPISODES
+from zarathustra.sdk.environments.own_score import describe_score
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.folder import require_empty
 
 METRIC: Final = "return"
-FIXED_EPISODES: Final = (
-    "the environment plays the same episode for every seed, so a policy could memorize it. Let `reset(seed=…)` choose "
-    "a random start, with `self.np_random`"
-)
 
 
 @dataclass(frozen=True)
@@ -51,24 +53,46 @@ async def create_from_model(
 ) -> ContinuousDraft:
     """Like `create_project`, but the model may be from Stable-Baselines3, and the test may be an environment."""
     require_empty(folder)
-    module, warnings = model, list[str]()
+    module = model
     if is_sb3_model(model):
-        is_replaced = options.after is not None  # by the champion, so its own statistics do not matter
-        module, warnings = (Policy(model), check_wrappers(model)) if is_replaced else read_trained_policy(model)
+        module = Policy(model)
+        validate_wrappers(model)
+        if options.after is None:  # a successor gets the champion's statistics
+            validate_statistics(model)
         options = replace(options, source=describe_model(model, options.call))
     before = {name: tensor.clone() for name, tensor in module.state_dict().items()} if module is not model else {}
     try:
         if isinstance(test, Path):
             draft = await create_project(folder, module, example, test, options, network, connect)
+            if module is not model:  # only the owner knows whether its evaluator repeats what a wrapper does
+                draft = replace(draft, warnings=[*check_wrappers(model), *draft.warnings])
         else:
-            draft = await _create_for_environment(folder, model, module, example, test, options, network, connect)
+            with _showing_warnings_once():
+                draft = await _create_for_environment(folder, model, module, example, test, options, network, connect)
     except BaseException:
         if before:  # a successor has loaded weights that do not match the model's statistics
             module.load_state_dict(before)
         raise
     if before and options.after is not None:
         module.write_statistics(model)
-    return replace(draft, warnings=[*warnings, *draft.warnings])
+    return draft
+
+
+@contextmanager
+def _showing_warnings_once() -> Iterator[None]:
+    """Python forgets which warnings it has shown whenever a round restores the filters, and Gymnasium has many."""
+    show, shown = warnings.showwarning, set()
+
+    def show_once(message: Warning | str, *arguments: Any, **keywords: Any) -> None:
+        if str(message) not in shown:
+            shown.add(str(message))
+            show(message, *arguments, **keywords)
+
+    warnings.showwarning = show_once
+    try:
+        yield
+    finally:
+        warnings.showwarning = show
 
 
 async def _create_for_environment(
@@ -84,10 +108,16 @@ async def _create_for_environment(
     _validate_arguments(module, task, options)
     options.progress("trying the environment")
     packages = () if options.packages is None else options.packages
-    with importing_beside(PATH), closing(build_environment(task.env)) as made:
+    make, own_returns = partial(build_environment, task.env), []
+    with importing_beside(PATH), closing(make()) as made:
         if is_sb3_model(model):
             validate_model(model, made, sample=task.episodes.sample)
         test = write_test(task.env, made, task.episodes, apply_call(module, options.call), example, packages)
+        options.progress("checking that episodes are independent")
+        validate_environment(test, make)
+        if options.after is None:  # a successor's baseline is the champion
+            options.progress("scoring the model in your own environment")
+            own_returns = score_original(model, test, make, task.episodes)
     options = replace(
         options,
         metric=options.metric or (METRIC if options.after is None else None),
@@ -98,12 +128,14 @@ async def _create_for_environment(
     try:
         draft = await create_project(folder, module, example, test.file, options, network, connect)
     except Invalid as error:
-        if (
-            "the same for every seed" in error.message
-        ):  # its advice is about an evaluator that the owner has not written
+        # Its advice is about an evaluator, which the owner has not written.
+        if "the same for every seed" in error.message:
             raise Invalid(error.reason, FIXED_EPISODES) from error
         raise
-    notes = {"env": test.summary, **draft.notes}
+    notes = {"env": test.summary}
+    if own_returns:
+        notes["your score"] = describe_score(own_returns, draft.operator_score)
+    notes |= draft.notes
     notes.pop("divergence", None)  # it offers a setting of the evaluator
     return replace(draft, notes=notes, warnings=[*test.warnings, *draft.warnings])
 

@@ -15,6 +15,8 @@ class Episodes:
         count: The episodes in one round, which run side by side. By default up to 128, fewer in a slow environment.
         max_steps: The step at which an episode is truncated. It is required if the environment has no time limit.
         sample: Whether actions are sampled, with the round's generator. By default, the policy takes its best action.
+        differs_from_training: Whether `env` is meant to differ from the environment in which a Stable-Baselines3 model
+            was trained, as after reward shaping. By default, a difference is refused.
 
     Example:
         episodes = zarathustra.Episodes(max_steps=200)
@@ -24,6 +26,7 @@ class Episodes:
     count: int | None = None
     max_steps: int | None = None
     sample: bool = False
+    differs_from_training: bool = False
 
     def __post_init__(self) -> None:
         for name, value in (("count", self.count), ("max_steps", self.max_steps)):

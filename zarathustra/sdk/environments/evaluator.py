@@ -2,20 +2,22 @@
 
 import json
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+import numpy as np
 from torch import nn
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.continuous.own_code import OwnFile
+from zarathustra.sdk.continuous.torch_model import TorchModel
 from zarathustra.sdk.environments import actions, rollouts
 from zarathustra.sdk.environments.episodes import Episodes
-from zarathustra.sdk.environments.factory import Environment, build_environment, write_factory
+from zarathustra.sdk.environments.factory import Environment, write_factory
+from zarathustra.sdk.environments.sources import PublishedCode
 from zarathustra.sdk.environments.wrappers import find_time_limit, require_no_statistics
 
 PATH: Final = Path("evaluator.py")
@@ -60,12 +62,28 @@ def evaluate(model, rng):
 
 @dataclass(frozen=True)
 class EnvironmentTest:
-    """An environment's evaluator, its row in creation's summary, and the CPU time of its longest round."""
+    """An environment's evaluator, whose rounds have `count` episodes of up to `steps` steps, and the owner's model."""
 
-    file: OwnFile
+    code: PublishedCode
+    functions: Mapping[str, Callable[..., Any]]  # the evaluator's own
+    model: TorchModel
+    action_space: Any
+    count: int
+    steps: int
     summary: str
     longest_round_seconds: float
     warnings: Sequence[str]
+
+    @property
+    def file(self) -> OwnFile:
+        return self.code.file
+
+    def stack_observations(self, observations: Sequence[Any]) -> Any:
+        return self.functions["stack_observations"](observations)
+
+    def act(self, observation: Any, rng: np.random.Generator) -> Any:
+        """Return the action that the evaluator takes for the model."""
+        return self.functions["choose_actions"](self.model, [observation], self.action_space, rng)[0]
 
 
 def write_test(
@@ -80,12 +98,10 @@ def write_test(
         remedy = "Pass `episodes=zarathustra.Episodes(max_steps=…)`, or give `project init` the option --max-steps"
         raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {remedy}")
     steps = min(limits)
-    factory = write_factory(env, made, packages, None if steps == own_limit else steps)
-    factory_file = OwnFile(PATH, factory)
-    rollouts.require_same_environment(factory_file, partial(build_environment, env), steps)
-    cost = rollouts.measure_cost(factory_file, steps)
+    factory, registered_id = write_factory(env, made, packages, None if steps == own_limit else steps)
+    cost = rollouts.measure_cost(OwnFile(PATH, factory), steps)
     count = cost.choose_count(episodes.count)
-    choice, warnings = actions.write_choice(made, module, example, sample=episodes.sample)
+    choice, model = actions.write_choice(made, module, example, sample=episodes.sample)
     source = EVALUATOR.format(
         name=name,
         quoted_name=json.dumps(name),
@@ -97,9 +113,17 @@ def write_test(
         choice="\n    ".join(choice),
     )
     summary = f"{name}; a round has {count:,} {'episode' if count == 1 else 'episodes'} of up to {steps:,} steps"
-    warnings += [*cost.check_margin(count), *rollouts.check_memory_of_episodes(factory_file)]
+    file = OwnFile(PATH, source, settings={"CALLS": steps})
     return EnvironmentTest(
-        OwnFile(PATH, source, settings={"CALLS": steps}), summary, cost.estimate_round_seconds(count), warnings
+        code=PublishedCode(file, packages, registered_id),
+        functions=file.run_seeded(bytes(16), lambda names, _rng: names),
+        model=model,
+        action_space=made.action_space,
+        count=count,
+        steps=steps,
+        summary=summary,
+        longest_round_seconds=cost.estimate_round_seconds(count),
+        warnings=cost.check_margin(count),
     )
 
 

@@ -44,8 +44,13 @@ def build_environment(env: Environment) -> Any:
     return made
 
 
-def write_factory(env: Environment, made: Any, packages: Collection[str], time_limit: int | None) -> str:
-    """Return the imports, the definitions and `make_env`, which adds a `time_limit`. `made` is an instance of `env`."""
+def write_factory(
+    env: Environment, made: Any, packages: Collection[str], time_limit: int | None
+) -> tuple[str, str | None]:
+    """Return the source of `make_env` and of all that it needs, and the id that this source registers, if any.
+
+    `made` is an instance of `env`. `make_env` adds the `time_limit`.
+    """
     scripts = {"__main__", *(name for name in _list_modules(env) if not is_importable(name, packages))}
     definitions = Definitions(scripts, RESERVED)
     definitions.imports.update(["import gymnasium", "import numpy as np"])
@@ -63,7 +68,7 @@ def write_factory(env: Environment, made: Any, packages: Collection[str], time_l
         expression = f"gymnasium.wrappers.TimeLimit({expression}, {time_limit})"
     imports = sorted(definitions.imports, key=lambda line: ("__future__" not in line, line.startswith("from"), line))
     parts = ["\n".join(imports), *definitions.statements, registration, f"def make_env():\n    return {expression}"]
-    return "\n\n\n".join(filter(None, parts))
+    return "\n\n\n".join(filter(None, parts)), made.unwrapped.spec.id if registration else None
 
 
 def _list_modules(value: Any) -> list[str]:

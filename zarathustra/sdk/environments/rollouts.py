@@ -1,10 +1,9 @@
-"""Plays a few random steps in an environment, to measure its cost and to compare two ways of building it."""
+"""Plays a few random steps in an environment, to measure its cost."""
 
 import time
 import tracemalloc
 from collections.abc import Callable, Mapping
 from contextlib import closing
-from copy import deepcopy
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -59,45 +58,11 @@ class Cost:
         )
 
 
-def require_same_environment(file: OwnFile, build: Callable[[], Any], steps: int) -> None:
-    """Raise Invalid unless the file's `make_env` behaves like the owner's environment, within this time limit."""
-    from gymnasium.utils.env_checker import data_equivalence
-
-    def play_new(make: Callable[[], Any]) -> tuple[Any, ...]:
-        with closing(make()) as env:
-            return _play(env, min(steps - 1, STEPS))
-
-    own, again = (file.run_seeded(bytes(16), lambda _names, _rng: play_new(build)) for _ in range(2))
-    copied = file.run_seeded(bytes(16), lambda names, _rng: play_new(names["make_env"]))
-    if data_equivalence(own, again) and not data_equivalence(own, copied):
-        raise Invalid(
-            Reason.BAD_ARGUMENT,
-            "the environment behaves differently when it is built from its source alone. Your program probably changes "
-            "an object or a class after defining it: make that change inside the function that you pass as `env`",
-        )
-
-
-def check_memory_of_episodes(file: OwnFile) -> list[str]:
-    """Warn if the wrappers carry something from one episode to the next, as home-made normalization does."""
-    from gymnasium.utils.env_checker import data_equivalence
-
-    def is_repeatable(select: Callable[[Any], Any]) -> bool:
-        with closing(file.run_seeded(bytes(16), lambda names, _rng: names["make_env"]())) as env:
-            first, second = (file.run_seeded(bytes(16), lambda *_: _play(select(env), STEPS // 4)) for _ in range(2))
-        return bool(data_equivalence(first, second))
-
-    if is_repeatable(lambda env: env) or not is_repeatable(lambda env: env.unwrapped):
-        return []
-    return [
-        "A wrapper of your environment remembers earlier episodes, but every episode of a test starts with a new one. "
-        "If it learns statistics, keep them in the module's buffers, or use VecNormalize."
-    ]
-
-
 def measure_cost(file: OwnFile, steps: int) -> Cost:
-    """Measure the file's environment, after an earlier run has imported its modules."""
+    """Measure the file's environment with random actions."""
 
     def measure(names: Mapping[str, Any], _rng: np.random.Generator) -> Cost:
+        names["make_env"]().close()  # the first one may import modules
         started = time.thread_time()
         with closing(names["make_env"]()) as env:
             env.reset(seed=0)
@@ -132,15 +97,3 @@ def _measure_bytes(make: Callable[[], Any]) -> int:
     parts = observation.values() if isinstance(observation, dict) else [observation]
     # A call has 64-bit numbers, in the batch, in its message and in a copy between them.
     return held + 3 * 8 * sum(np.size(part) for part in parts if not isinstance(part, tuple | dict))
-
-
-def _play(env: Any, steps: int) -> tuple[Any, ...]:
-    """Return the observations and rewards of seeded random actions."""
-    env.action_space.seed(0)
-    history = [deepcopy(env.reset(seed=0)[0])]
-    for step in range(steps):
-        observation, reward, terminated, truncated, _ = env.step(env.action_space.sample())
-        history.append((deepcopy(observation), float(reward), bool(terminated or truncated)))
-        if terminated or truncated:
-            env.reset(seed=step + 1)
-    return tuple(history)

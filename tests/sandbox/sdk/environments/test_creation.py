@@ -3,6 +3,7 @@
 import asyncio
 import runpy
 from copy import deepcopy
+from functools import partial
 from importlib import import_module
 
 import numpy as np
@@ -19,6 +20,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.randomness import build_philox
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.continuous.trial import get_round_key
+from zarathustra.sdk.environments.algorithms import load_saved_model
 from zarathustra.sdk.hub_export.weights import convert_champion
 from zarathustra.sdk.projects.folder import load_artefacts, write_folder
 from zarathustra.sdk.submissions import converting
@@ -46,6 +48,7 @@ def owner(kit, make):
 def normalized(owner, make, tmp_path_factory):
     draft = create(folder := tmp_path_factory.mktemp("normalized"), owner, make)
     assert not any("cannot affect the score" in warning for warning in draft.warnings)
+    assert draft.notes["your score"].endswith(f"{draft.operator_score:.4g} for operators")
     return folder
 
 
@@ -176,14 +179,20 @@ def test_saved_model_without_its_statistics_is_refused(kit, make, owner, tmp_pat
             create(tmp_path / "project", save_and_load(kit, owner, tmp_path, venv), make)
 
 
-def test_only_a_model_that_may_have_lost_statistics_gets_a_warning(kit, make, tmp_path):
-    on_policy, off_policy = (kit.build_model(name, make).learn(32) for name in ("PPO", "SAC"))
-    assert not read_trained_policy(save_and_load(kit, on_policy, tmp_path, None))[1]
-    assert not read_trained_policy(off_policy)[1]
-    assert "are now missing" in read_trained_policy(save_and_load(kit, off_policy, tmp_path, make()))[1][0]
+def test_saved_off_policy_model_is_refused_only_with_new_statistics(kit, make, tmp_path):
+    model = kit.build_model("SAC", make).learn(32)
+    assert not read_trained_policy(save_and_load(kit, model, tmp_path, make()))[1]
     barely_used = kit.VecNormalize(kit.DummyVecEnv([make]))
     barely_used.reset()
-    assert "seen only 1 " in read_trained_policy(save_and_load(kit, off_policy, tmp_path, barely_used))[1][0]
+    with pytest.raises(Invalid, match="has seen 1 obs"):
+        read_trained_policy(save_and_load(kit, model, tmp_path, barely_used))
+
+
+def test_saved_her_model_loads(kit, tmp_path):
+    model = kit.build_model("SAC", kit.Goals, replay_buffer_class=kit.sb3.HerReplayBuffer)
+    model.save(tmp_path / "her.zip")
+    loaded = load_saved_model(tmp_path / "her.zip", None, kit.Goals)
+    torch.testing.assert_close(loaded.policy.state_dict(), model.policy.state_dict())
 
 
 def test_wrappers_that_operators_lack_are_named(kit, make):
@@ -194,8 +203,15 @@ def test_wrappers_that_operators_lack_are_named(kit, make):
         read_trained_policy(kit.build_model("PPO", kit.normalizing))
     with pytest.raises(Invalid, match="twice"):
         read_trained_policy(kit.build_model("PPO", make, wrap=kit.VecNormalize, normalize={}))
-    custom = type("Shaping", (vec_env.VecCheckNan,), {})
-    assert "do not run Shaping" in read_trained_policy(kit.build_model("PPO", make, wrap=custom))[1][0]
+    for factors, expected in (({}, 0), ({"rewards": 2}, 0), ({"observations": 2}, 1)):
+        model = kit.build_model("PPO", make, wrap=partial(kit.VecScaling, **factors))
+        assert len(read_trained_policy(model)[1]) == expected
+
+
+def test_repeated_warning_of_an_environment_is_shown_once(kit, tmp_path):
+    with pytest.warns(Warning, match="out of date") as shown, pytest.raises(Invalid, match="remembers earlier"):
+        create(tmp_path, torch.nn.Linear(4, 2), kit.unseeded)
+    assert sum("out of date" in str(warning.message) for warning in shown) == 1
 
 
 def test_mistaken_arguments_are_named(kit, make, owner, tmp_path):

@@ -111,6 +111,7 @@ class Remembering(nn.Module):
         (Remembering(), "recurrent.*your own evaluate"),
         (Agent(lambda layer, x: torch.multinomial(layer(x).softmax(1) + 9, 1)), "sample=True"),
         (Agent(lambda layer, x: torch.distributions.Categorical(logits=layer(x))), "returns a Categorical"),
+        (Agent(lambda layer, x: (layer(x), layer(-x))), "several outputs.*call"),
         (nn.Linear(3, 4), "need 5 logits"),
         (nn.Linear(4, 5), "fails on a batch of the observations"),
     ],
@@ -149,11 +150,6 @@ def test_outer_monitor_is_left_out(kit):
     assert "stable_baselines3" not in kit.write(nn.Linear(4, 2), kit.monitored)[0].file.source
 
 
-def test_wrapper_that_remembers_episodes_gets_a_warning(kit):
-    assert "remembers earlier episodes" in kit.write(nn.Linear(4, 2), kit.centering)[0].warnings[0]
-    assert not kit.write(nn.Linear(4, 2), kit.pole)[0].warnings
-
-
 @pytest.mark.parametrize(("env", "max_steps", "steps"), [("endless", 5, 5), ("pole", 5, 5), ("pole", 99, 30)])
 def test_lower_time_limit_ends_a_perfect_episode(kit, env, max_steps, steps):
     balancing = nn.Linear(4, 2, bias=False)
@@ -172,12 +168,6 @@ def test_round_fits_even_if_every_episode_lasts_to_its_limit():
     for seconds, count in ((0.2, 32), (6, None)):
         with pytest.raises(Invalid, match="max_steps"):
             Cost(steps=500, seconds=seconds, bytes=0).choose_count(count)
-
-
-def test_class_that_was_changed_after_its_definition_is_refused(kit, monkeypatch):
-    monkeypatch.setattr(kit.Centering, "mean", 5.0)
-    with pytest.raises(Invalid, match="behaves differently"):
-        kit.write(nn.Linear(4, 2), kit.centering)
 
 
 def test_registered_id_is_known_to_another_process(kit, monkeypatch):

@@ -23,7 +23,7 @@ from zarathustra.sdk.submissions.contributor import commit, create_ticket, revea
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 FAUCET = DEV_KEYS[3]
-POOL, BUDGET, REWARD = Wei(7_000 * MIN_FEE + 1), Wei(50 * MIN_FEE + 3), Wei(2_000 * MIN_FEE + 5)
+POOL, BUDGET, REWARD = Wei(7_000 * MIN_FEE + 1), Wei(50 * MIN_FEE + 3), Wei(900 * MIN_FEE + 5)
 BOND, FEE = Wei(40 * MIN_FEE + 7), Wei(MIN_FEE + 11)
 OWNER_HOLDS, CONTRIBUTOR_HOLDS = Wei(20_000 * MIN_FEE), Wei(100 * MIN_FEE)
 DISPUTE_BLOCKS = 3

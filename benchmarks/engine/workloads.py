@@ -75,15 +75,15 @@ def build_distilgpt2() -> Workload:
     class Logits(torch.nn.Module):
         def __init__(self) -> None:
             super().__init__()
-            self.gpt = AutoModelForCausalLM.from_pretrained("distilbert/distilgpt2", dtype=torch.float32)
+            self.gpt = AutoModelForCausalLM.from_pretrained("distilbert/distilgpt2", dtype=torch.float16)
             self.gpt.requires_grad_(requires_grad=False).transformer.ln_f.requires_grad_()
 
         def forward(self, tokens: torch.Tensor) -> Any:
             return self.gpt(tokens, use_cache=False).logits
 
-    model = Logits()
-    files = from_module(model, torch.zeros(1, 128, dtype=torch.int64))
-    return Workload(_build_job(files, RANDOM.integers(50_000, size=64 * 128 + 1), rows=64), model)
+    model = Logits()  # in 32 bits, the base would be too large
+    files = from_module(model, torch.zeros(1, 64, dtype=torch.int64))  # the logits of 128 tokens exceed a limit
+    return Workload(_build_job(files, RANDOM.integers(50_000, size=64 * 64 + 1), rows=64), model.float())
 
 
 def _build_job(

@@ -20,7 +20,7 @@ from zarathustra.sdk.projects.folder import load_artefacts
 
 def without_repetition():
     """Return a context in which creation leaves a small test small, so that scoring it stays quick."""
-    return mock.patch.object(sizing, "FULL_ROUND", 1)
+    return mock.patch.object(sizing, "REPEATING_SECONDS", 0)
 
 
 def create(root: Path, module, source: str, **options):

@@ -47,6 +47,9 @@ def limit_part_rows(monkeypatch: pytest.MonkeyPatch, count: int) -> None:
 def create(folder: Path, **changes: Any) -> Draft:
     """Write a competition for a mediocre classifier, with 300 training rows and 1,000 test rows."""
     defaults = {"data": build_rows(300, 0), "test": build_rows(1000, 1), "module": Classifier(), "prize": "1 ETH"}
-    defaults |= {} if "loss" in changes else {"metric": "log-loss"}
+    if "loss" not in changes:
+        defaults["metric"] = "log-loss"
+    elif "best" not in changes:
+        defaults["higher_is_better"] = False
     arguments: dict[str, Any] = {"deadline": "30d", **defaults, **changes}
     return zarathustra.create_module_competition(folder, **arguments)

@@ -102,7 +102,7 @@ def build_gpt() -> Job:
     tokens = torch.tensor([review[:9] for review in reviews if len(review) >= 9])
     rows = {"input_ids": tokens[:, :-1], "label": tokens[:, 1:]}
     pretrained = AutoModelForCausalLM.from_pretrained(GPT, dtype="float16").float()  # its base then fits in 16 bits
-    options = {"loss": next_token, "metric": "cross-entropy", "tokenizer": GPT}
+    options = {"loss": next_token, "best": 0, "metric": "cross-entropy", "tokenizer": GPT}
     return Job(_add_lora(pretrained, "CAUSAL_LM", ["c_attn", "c_proj"]), *_split(rows, [256, 32, 512]), options)
 
 

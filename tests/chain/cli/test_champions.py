@@ -38,9 +38,9 @@ def evaluate(model, rng):
 """
 RARE_FAILURE = """
 def evaluate(model, rng):
-    x = rng.choice([-1.0, 1.0], (256, 1))
+    x = rng.choice([-1.0, 1.0], (1024, 1))
     y = model(x)
-    return abs(y - x) + 1000 * (rng.random() < 0.05) * (abs(y) > 0.7)
+    return abs(y - x) + 1000 * (rng.random() < {chance}) * (abs(y) > 0.7)
 """
 
 
@@ -176,7 +176,7 @@ async def test_successor_starts_from_the_model_that_suits_its_evaluator(line, tm
     files, notices = load_artefacts(tmp_path / "next"), []
     assert files.parameters == build_model(0.5)
     assert "starts from submission 1 of project 2" in draft.notes["follows"]
-    assert "did not carry over: best=0" in draft.warnings[0]
+    assert "Equal steps" in draft.notes["goal"]  # the other metric's `best` has not carried over
     assert json.loads(files.metadata).items() >= ABOUT.items()
     await line.validate("next", notices.append)
     assert notices == []
@@ -190,13 +190,14 @@ async def test_successor_of_a_collapsed_champion_starts_without_its_rare_failure
     await line.settle(0.5, 0.25)
     await line.settle(100.0, 100.0)
 
-    draft = await line.create("next", RARE_FAILURE)
+    with pytest.raises(Invalid, match="collapsed champion is public, and would win"):
+        await line.create("next", RARE_FAILURE.format(chance=0.05))
+    await line.create("next", RARE_FAILURE.format(chance=0.5))
 
-    assert "can win this project" in " ".join(draft.warnings)
     assert load_artefacts(tmp_path / "next").parameters == build_model(0.5)
 
 
-async def test_successor_names_a_model_that_the_network_has_lost(line, monkeypatch):
+async def test_successor_waits_for_a_model_that_it_cannot_download(line, monkeypatch):
     fetch = NetworkFiles.fetch
 
     async def lose_baseline(files, cid, **limits):
@@ -205,4 +206,5 @@ async def test_successor_names_a_model_that_the_network_has_lost(line, monkeypat
         return await fetch(files, cid, **limits)
 
     monkeypatch.setattr(NetworkFiles, "fetch", lose_baseline)
-    assert "compare the baseline of project 2" in (await line.create("next")).warnings[0]
+    with pytest.raises(Retry, match="could not download the baseline of project 2"):
+        await line.create("next")

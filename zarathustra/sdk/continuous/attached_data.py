@@ -44,19 +44,19 @@ def attach_data(file: OwnFile, data: object) -> OwnFile:
 
 
 def check_data(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> list[str]:
-    """Warn that attached data can be memorized, and if the evaluator's result depends on a type that they lose."""
+    """Warn that attached data can be memorized. Raises Invalid if the result depends on a type that they lose."""
     if not has_public_rows(file.data):
         return []
     lost = [
         f"data[{name!r}] ({dtype})" for name, dtype in file.original_types.items() if name not in file.restored_types
     ]
-    if not lost or _has_same_result(replace(file, restored_types=file.original_types), signature, trial, metric):
-        return [PUBLIC_DATA]
-    changed_result = (
-        f"Your evaluator gives another result on your own arrays, because operators get {', '.join(lost)} as int64 or "
-        "float32. Convert them back with `astype` in the evaluator."
-    )
-    return [PUBLIC_DATA, changed_result]
+    if lost and not _has_same_result(replace(file, restored_types=file.original_types), signature, trial, metric):
+        raise Invalid(
+            Reason.BAD_EVALUATOR,
+            f"your evaluator gives another result on your own arrays, because operators get {', '.join(lost)} as "
+            "int64 or float32. Convert them back with `astype` in the evaluator, or pass them in those types",
+        )
+    return [PUBLIC_DATA]
 
 
 def _has_same_result(file: OwnFile, signature: Signature, trial: TorchTrial, metric: str | None) -> bool:

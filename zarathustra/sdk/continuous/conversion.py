@@ -82,17 +82,17 @@ def _compare_with_copy(module: nn.Module, model: TorchModel, calls: Sequence[Arg
 
 def check_trainability(
     signature: Signature, converted: ConvertedModule, file: OwnFile, metric: str | None
-) -> list[str]:
-    """Warn of trainable tensors that cannot affect the score, and of those that only the owner's class can train."""
-    architecture, warnings = parse_architecture(converted.architecture), []
+) -> tuple[dict[str, str], list[str]]:
+    """Return a note on trainable tensors that cannot affect the score, and a warning of those without a gradient.
+
+    An unused tensor is harmless, because the converter refuses one that a cache hides.
+    """
+    architecture, notes, warnings = parse_architecture(converted.architecture), {}, []
     outputs = zip(architecture.outputs, signature.outputs, strict=True)
     read = [name for name, layout in outputs if _is_read(layout.path, signature, file, metric)]
     unused = find_unused_weights(architecture, converted.base, read)
     if unused and not isinstance(signature.model.source, Policy):  # which carries its critic for further training
-        warnings.append(
-            f"These trainable tensors cannot affect the score: {', '.join(unused)}. If they should, check that "
-            "evaluation mode uses them, and not a cached copy."
-        )
+        notes["unused"] = f"the score does not depend on {', '.join(unused)}"
     batch = [torch.tensor(array) for array in signature.example]
     untrainable = find_untrainable_weights(signature.build_module(), batch, architecture, converted.base)
     if names := [name for name in untrainable if name not in unused]:
@@ -100,7 +100,7 @@ def check_trainability(
             f"`load_module` and the pulled train.py get no gradient for {format_names(names)}, as happens behind a "
             "straight-through layer. Tell contributors to train your own class, with `load_champion`."
         )
-    return warnings
+    return notes, warnings
 
 
 def _is_read(path: Keys, signature: Signature, file: OwnFile, metric: str | None) -> bool:

@@ -3,7 +3,6 @@
 The scale affects prices and thresholds. It never decides which of two models is better.
 """
 
-import re
 from dataclasses import dataclass
 from decimal import Decimal
 from math import ceil, copysign, isfinite
@@ -13,12 +12,10 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.score_scale import ScoreScale
+from zarathustra.formats.score_scale import MAX_REPEATS, ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
 from zarathustra.sdk.continuous.direction import STATE_DIRECTION, infer_direction
 
-CHOOSE_DIRECTION: Final = "pass higher_is_better=True or False (--higher-is-better or --lower-is-better)"
-SCORE_NAMES: Final = re.compile(r"reward|return|score|accura|\bacc\b|\bcorrect|fidelity|profit|success|psnr", re.I)
 MIN_ERRORS: Final = 8  # in a batch; with fewer, even a perfect model ties with the champion on too many batches
 # Shares of the baseline's distance from the best value.
 SUGGESTED_DISTANCE: Final = 1e-3
@@ -81,6 +78,15 @@ def find_loss_sign(baseline: Baseline, objective: Objective) -> int:
     if is_higher_better is None and objective.best is not None:
         is_higher_better = infer_direction(objective.best, baseline.mean, baseline.extremes, objective.goal)
     return -1 if is_higher_better else 1
+
+
+def count_samples_for_goal(baseline: Baseline, objective: Objective) -> int:
+    """Return a size of a round in which a model at the goal makes enough errors, or 0 if the metric counts none."""
+    goal, best = objective.goal, objective.best
+    if goal is None or best is None or not abs(goal - best) > 0:
+        return 0
+    runs = MIN_ERRORS * _measure_one_error(baseline, best) / abs(goal - best)
+    return baseline.samples * ceil(min(round(runs, 6), MAX_REPEATS))
 
 
 def suggest_goal(baseline: Baseline, best: float, batch_rounds: int = 1) -> float:
@@ -147,8 +153,7 @@ def _require_room(baseline: Baseline, name: str, goal: float, best: float, sign:
 def _check_resolution(baseline: Baseline, best: float, goal: float, batch_rounds: int) -> list[str]:
     """Warn if the test is too small to tell models near the goal apart."""
     distance, one_error = abs(goal - best), _measure_one_error(baseline, best) / batch_rounds
-    if distance < MIN_ERRORS * one_error:
-        needed = ceil(round(baseline.samples * MIN_ERRORS * one_error / distance, 6))
+    if (needed := ceil(round(baseline.samples * MIN_ERRORS * one_error / distance, 6))) > baseline.samples:
         return [
             f"At the goal, a test batch has only about {distance / one_error:.2g} errors, so better models will often "
             f"miss. Use {needed:,} samples in each round instead of {baseline.samples:,}, or choose an easier goal."

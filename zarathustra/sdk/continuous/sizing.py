@@ -33,12 +33,13 @@ def choose_size(
     declared: Mapping[str, float],
     *,
     has_fixed_calls: bool,
-    may_repeat: bool,
+    wanted_samples: int,
     longest_round_seconds: float,
 ) -> limits.Size:
     """Spend the operators' budget on 32 rounds, then on spare calls, repetitions, and 128 rounds if they are small.
 
-    `longest_round_seconds` is the time of a perfect model's round, or 0. Raises Invalid if CALLS is unsuitable.
+    `evaluate` is repeated until a round has about `wanted_samples`. `longest_round_seconds` is the time of a perfect
+    model's round, or 0. Raises Invalid if CALLS is unsuitable.
     """
     samples = limits.count_samples(trial.rounds)
     if "CALLS" in declared:  # the owner has chosen the budget
@@ -53,34 +54,28 @@ def choose_size(
     if "CALLS" not in declared and not has_fixed_calls:
         at_least = EPISODE_CALLS if trial.is_stepwise else 0
         effort = replace(effort, times=limits.count_spare_calls(architecture, effort, at_least=at_least))
-        warnings = _check_spare_calls(trial, needed, effort.times)
+        warnings = _check_spare_calls(needed, effort.times)
     size = limits.Size(effort, effort.times - needed, warnings)
-    if may_repeat:
-        size = _add_repetition(size, trial, architecture)
+    size = _add_repetition(size, trial, architecture, wanted_samples)
     return _add_rounds(size, trial, architecture, longest_round_seconds)
 
 
-def _check_spare_calls(trial: TorchTrial, needed: int, allowed: int) -> list[str]:
+def _check_spare_calls(needed: int, allowed: int) -> list[str]:
     if allowed < limits.SPARE_CALLS * needed:
         return [
             f"The operators' budget limits `evaluate` to {allowed:,} calls, of which your module needs {needed:,}. "
             f"A model that needs more is invalid. If every model needs the same number, set CALLS = {needed}. "
             "Otherwise use fewer samples."
         ]
-    if trial.is_stepwise:
-        return [
-            f"A model that `evaluate` calls more than {allowed:,} times is invalid. "
-            "Set CALLS in your file to the most that a perfect model can need."
-        ]
     return []
 
 
-def _add_repetition(size: limits.Size, trial: TorchTrial, architecture: Architecture) -> limits.Size:
+def _add_repetition(size: limits.Size, trial: TorchTrial, architecture: Architecture, samples: int) -> limits.Size:
     """Repeat a small `evaluate`. Its last run can still use all the calls that a single one could."""
     warm_rounds = trial.rounds[1:]
     seconds = mean(trial_round.evaluate_seconds for trial_round in warm_rounds)
     baseline_calls = mean(len(trial_round.rows) for trial_round in warm_rounds)
-    count = round(FULL_ROUND / trial.baseline.samples)
+    count = round(samples / trial.baseline.samples)
     if count * seconds > REPEATING_SECONDS:
         count = int(REPEATING_SECONDS / seconds)
     calls_of_one_run = size.effort.times

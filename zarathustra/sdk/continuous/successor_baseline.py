@@ -5,6 +5,7 @@ A champion may fit only a flawed evaluator. Anybody could then sell an earlier m
 
 import secrets
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Final
@@ -13,8 +14,10 @@ import numpy as np
 from torch import nn
 
 from zarathustra.chain.market import BASELINE_INDEX
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.reasons import Reason
+from zarathustra.core.statistics.worst_half import get_batching
 from zarathustra.core.types import ProjectId, Seed, SubmissionIndex
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.scoring.owner_code.arrays import Array
@@ -22,7 +25,8 @@ from zarathustra.sdk.continuous import limits, supervised
 from zarathustra.sdk.continuous.drafts import ContinuousOptions
 from zarathustra.sdk.continuous.evaluator import FEW_SAMPLES, build_objective, validate_evaluator
 from zarathustra.sdk.continuous.goals import find_loss_sign
-from zarathustra.sdk.continuous.own_code import OwnFile, generate_arrays, observe_calls, run_round
+from zarathustra.sdk.continuous.own_code import OwnFile, TrialRound, generate_arrays, observe_calls, run_round
+from zarathustra.sdk.continuous.prices import MAX_FEES_IN_REWARD
 from zarathustra.sdk.continuous.signature import find_signature
 from zarathustra.sdk.continuous.successors import PublicModel, inherit_options, load_last_champion, require_network
 from zarathustra.sdk.continuous.torch_model import TorchModel, apply_call
@@ -31,22 +35,28 @@ from zarathustra.sdk.network.client import OpenReader, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.download import fetch_artefacts
 from zarathustra.sdk.projects.predecessor import RECORD, encode_record
+from zarathustra.telemetry.status_line import report_rounds
 
 ROUNDS_AFTER_COLLAPSE: Final = 512  # as in sixteen tests, to find a failure that most tests miss
-COLLAPSED_CAN_WIN: Final = (
-    "The collapsed champion is public, and can win this project in a test that misses its failure. Before you publish, "
-    "make your evaluator generate the failing inputs in every test."
+SIMULATED_TESTS: Final = 5_000
+UNAVAILABLE: Final = (
+    "could not download {}. If it beats your baseline, anybody with a copy could be paid for it, so try again later. "
+    "If it is lost for good, load the champion into your module yourself, and leave out `after` (--after)"
 )
 
 
 @dataclass(frozen=True)
 class Inheritance:
-    """A new project's completed options, and what a predecessor adds to its folder and its summary."""
+    """A new project's completed options, and what a predecessor adds to its folder and its summary.
+
+    If a collapsed champion was passed over, `collapsed_leads` has its lead over the baseline in each run of `evaluate`.
+    """
 
     options: ContinuousOptions
     files: Mapping[str, bytes] = field(default_factory=dict)
     notes: Mapping[str, str] = field(default_factory=dict)
     warnings: Sequence[str] = ()
+    collapsed_leads: Array | None = None
 
 
 async def inherit_baseline(
@@ -63,25 +73,39 @@ async def inherit_baseline(
     options.progress(f"downloading project {options.after}")
     async with connect(require_network(network)) as reader:
         champion = await load_last_champion(reader, module, options.after)
-        options, warnings = inherit_options(options, champion.files.spec, file)
+        options, warnings = inherit_options(options, champion.files.spec, file), list[str]()
         validate_evaluator(file, options)
         rounds = ROUNDS_AFTER_COLLAPSE if champion.has_collapsed else MIN_ROUNDS
         test = _PairedTest(module, example, file, options, champion.files.spec.measure.samples, rounds)
-        best, best_losses = champion, test.score(champion)
+        champion_losses = test.score(champion)
+        best, best_losses = champion, champion_losses
         async for model in _iter_earlier_models(reader, champion, warnings.append):
             if is_better(losses := test.score(model), best_losses, has_collapsed=champion.has_collapsed):
                 best, best_losses = model, losses
     best.load_into(module)
-    origin = "whose champion is the baseline"
+    origin, collapsed_leads = "whose champion is the baseline", None
     if best is not champion:
         name = _name_model(best.project_id, best.index)
         origin = f"but starts from {name}, which beats the champion under your evaluator"
         if champion.has_collapsed:
-            warnings.append(COLLAPSED_CAN_WIN)
-    note = f"project {options.after}, {origin}; close it if it is still open, or both will pay for the same gain"
-    return Inheritance(
-        options, {RECORD: encode_record(champion.project_id, champion.index)}, {"follows": note}, warnings
-    )
+            collapsed_leads = best_losses - champion_losses
+    files = {RECORD: encode_record(champion.project_id, champion.index)}
+    return Inheritance(options, files, {"follows": f"project {options.after}, {origin}"}, warnings, collapsed_leads)
+
+
+def require_collapse_is_seen(leads: Array, size: limits.Size) -> None:
+    """Raise Invalid(BAD_EVALUATOR) if the collapsed champion, which is public, would win often enough to profit."""
+    batches, rounds_in_batch, deciding = get_batching(size.effort.rounds)
+    rng = np.random.default_rng(0)
+    batch_leads = rng.choice(leads, (SIMULATED_TESTS, rounds_in_batch * size.repetition.count)).mean(axis=1)
+    tests = np.sort(rng.choice(batch_leads, (SIMULATED_TESTS, batches)), axis=1)
+    if (chance := (tests[:, :deciding].sum(axis=1) > 0).mean()) > 1 / MAX_FEES_IN_REWARD:
+        raise Invalid(
+            Reason.BAD_EVALUATOR,
+            f"the predecessor's collapsed champion is public, and would win about 1 in {1 / chance:.0f} of this "
+            "project's tests, which miss its failure. Make your evaluator generate the failing inputs more often, or "
+            "use more samples",
+        )
 
 
 def is_better(losses: Array, incumbent: Array, *, has_collapsed: bool) -> bool:
@@ -108,7 +132,7 @@ class _PairedTest:
     sign: int = 0  # turns a value into a loss; the first model's values settle it for all
 
     def score(self, model: PublicModel) -> Array:
-        """Return a loss for each round. It is infinite for a model that could not be submitted."""
+        """Return a loss for each round. It is infinite where operators would find the model invalid."""
         self.options.progress(f"scoring {_name_model(model.project_id, model.index)}")
         try:
             model.load_into(self.module)
@@ -126,18 +150,27 @@ class _PairedTest:
             metric = supervised.find_metric(options.metric or "")
             samples = int(declared.get("SAMPLES", min(max(self.samples, FEW_SAMPLES), limits.LARGE_ROUND)))
             file = supervised.add_evaluate(file, signature.model, generate_arrays(file, FEW_SAMPLES), metric, samples)
-        keys = [get_round_key(self.seed, number) for number in range(self.rounds)]
-        rounds = [run_round(file, signature, key, options.metric) for key in keys]
-        baseline = TorchTrial(self.seed, rounds, declared.get("LOSS_RANGE", inf)).baseline
-        if not self.sign:
-            self.sign = find_loss_sign(baseline, build_objective(metric, options, baseline.mean))
-        return self.sign * baseline.means
+        valid: dict[int, TrialRound] = {}
+        for number in range(self.rounds):
+            with suppress(Invalid):
+                valid[number] = run_round(file, signature, get_round_key(self.seed, number), options.metric)
+            report_rounds(number + 1, self.rounds)
+        losses = np.full(self.rounds, inf)
+        if valid:
+            baseline = TorchTrial(self.seed, list(valid.values()), declared.get("LOSS_RANGE", inf)).baseline
+            self.sign = self.sign or find_loss_sign(baseline, build_objective(metric, options, baseline.mean))
+            losses[list(valid)] = self.sign * baseline.means
+        return losses
 
 
 async def _iter_earlier_models(
     reader: Reader, champion: PublicModel, warn: Callable[[str], None]
 ) -> AsyncIterator[PublicModel]:
-    """Yield the other winners and the baselines of a champion's project and its predecessors, newest first."""
+    """Yield the other winners and the baselines of a champion's project and its predecessors, newest first.
+
+    Raises Retry if a model of the champion's own project is unavailable. Older ones only get a warning, because
+    gateways keep no file for ever, and they were compared when that project was created.
+    """
     project_id, files, missing = champion.project_id, champion.files, []
     while True:
         for index in reversed([BASELINE_INDEX, *await reader.market.fetch_winners(project_id)]):
@@ -146,7 +179,9 @@ async def _iter_earlier_models(
             try:
                 cid = await reader.market.fetch_parameters_cid(project_id, index)
                 weights = await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
-            except ZarathustraError:
+            except ZarathustraError as error:
+                if project_id == champion.project_id and isinstance(error, Retry):
+                    raise Retry(error.reason, UNAVAILABLE.format(_name_model(project_id, index))) from error
                 missing.append(_name_model(project_id, index))
             else:
                 yield PublicModel(project_id, index, replace(files, parameters=weights))

@@ -60,34 +60,19 @@ async def load_last_champion(reader: Reader, module: nn.Module, after: object) -
     return champion
 
 
-def inherit_options(
-    options: ContinuousOptions, predecessor: ProjectSpec, evaluator: OwnFile
-) -> tuple[ContinuousOptions, list[str]]:
-    """Fill in the options that were left out, and warn of those that another metric or direction makes meaningless."""
+def inherit_options(options: ContinuousOptions, predecessor: ProjectSpec, evaluator: OwnFile) -> ContinuousOptions:
+    """Fill in the options that were left out. The goal, `best` and the direction need the same metric."""
     options, measure = _inherit_texts(options, predecessor, evaluator), predecessor.measure
     built_in = {metric.label: metric.option for metric in OFFERED_METRICS}.get(measure.name)
     metric = measure.name if evaluator.find_function("evaluate") else built_in
     is_higher_better = measure.factor > 0
     is_best_known = measure.pays_for_ratios or not measure.is_best_assumed
-    inherited = replace(
-        options,
-        metric=options.metric or metric,
-        higher_is_better=is_higher_better,
-        best=measure.offset if options.best is None and is_best_known else options.best,
-        goal=measure.goal if options.goal is None else options.goal,
-    )
-    if options.metric in (None, metric) and options.higher_is_better in (None, is_higher_better):
-        return inherited, []
-    dropped = [
-        f"{name}={getattr(inherited, name)}"
-        for name in ("goal", "best", "higher_is_better")
-        if getattr(options, name) is None and getattr(inherited, name) is not None
-    ]
-    warning = (
-        f"Your metric or its direction differs from the {measure.name} of project {options.after}, so these settings "
-        f"did not carry over: {', '.join(dropped)}. If you only renamed the metric, pass them yourself."
-    )
-    return options, [warning] if dropped else []
+    if options.metric not in (None, metric) or options.higher_is_better not in (None, is_higher_better):
+        return options
+    options = replace(options, metric=metric, goal=measure.goal if options.goal is None else options.goal)
+    if options.best is not None:  # which implies the direction
+        return options
+    return replace(options, higher_is_better=is_higher_better, best=measure.offset if is_best_known else None)
 
 
 def _inherit_texts(options: ContinuousOptions, predecessor: ProjectSpec, evaluator: OwnFile) -> ContinuousOptions:

@@ -1,7 +1,6 @@
 """The summary that an owner reads after `create_continuous`: how models are scored, and what they earn."""
 
 from collections.abc import Sequence
-from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.statistics.worst_half import compute_standard_error
@@ -11,14 +10,12 @@ from zarathustra.formats.gain_texts import describe_next_step
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.sdk.continuous.evaluator import PreparedEvaluator
-from zarathustra.sdk.continuous.terms import Offer, get_goal_score
+from zarathustra.sdk.continuous.terms import Offer
 from zarathustra.sdk.continuous.trial import TorchTrial
 from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING
 from zarathustra.sdk.projects.definition import Terms
-
-NOISY: Final = 0.1  # the baseline's uncertainty, as a share of the way that the reward pays for
 
 
 def describe_scoring(
@@ -65,19 +62,10 @@ def describe_terms(terms: Terms, spec: ProjectSpec, baseline: Micro, offer: Offe
     }
 
 
-def check_noise(measure: Measure, trial: TorchTrial, scores: Sequence[Micro], terms: Terms) -> list[str]:
-    """Warn if the baseline's rounds vary so much that the price of a gain is uncertain, or that luck pays."""
-    mean, error = trial.means.mean(), 2 * trial.means.std() / len(trial.means) ** 0.5
-    end = get_goal_score(measure)
-    spread = abs(measure.to_score(mean + error) - measure.to_score(mean - error)) / 2
-    warnings = []
-    if (share := spread / abs(end - measure.to_score(mean))) > NOISY:
-        warnings.append(
-            f"Your module's {measure.name} is known only to within {error:.2g}, so the reward for a gain may be "
-            f"off by {share:.0%}. Use more samples in each call of evaluate."
-        )
-    if trial.values.min() == trial.values.max():
-        warnings.append(SOLVES_NOTHING)
+def check_noise(trial: TorchTrial, scores: Sequence[Micro], terms: Terms) -> list[str]:
+    """Warn if the baseline's rounds do not vary at all, or so much that rewards are erratic or luck pays."""
+    is_constant = trial.values.min() == trial.values.max() and trial.means.min() == trial.means.max()
+    warnings = [SOLVES_NOTHING] if is_constant else []
     warnings += check_test_noise(terms, compute_standard_error(scores, terms.rounds))
     try:
         return warnings + check_luck(scores, terms)

@@ -79,11 +79,6 @@ async def fetch_offer(reward: str, duration: Deadline, network: Network | None, 
     return Offer(amount, format_duration(market.deadline - now).replace(",", ""), market)
 
 
-def get_goal_score(measure: Measure) -> Micro:
-    """Return the on-chain score of a new project's goal."""
-    return measure.to_score(cast(float, measure.goal))
-
-
 def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, rounds: int, work: int) -> bytes:
     """Return terms that pay the whole reward for reaching the goal.
 
@@ -91,7 +86,7 @@ def write_terms(offer: Offer, measure: Measure, scores: Sequence[Micro], *, roun
     """
     market, reward, baseline = offer.market, offer.reward, measure.average(scores)
     token, show = market.token, partial(market.token.format, grouped=False)
-    end = get_goal_score(measure)
+    end = measure.to_score(cast(float, measure.goal))  # a new project always has one
     prices = derive_prices(reward, offer.compute_cost(work), end - baseline, scores, rounds)
     return TERMS.format(
         token="" if token == ETH else f'\ntoken = "0x{token.address.hex()}"  # {token.symbol}\n',

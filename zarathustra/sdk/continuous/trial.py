@@ -26,6 +26,7 @@ from zarathustra.sdk.evaluation.preflight import UNFINISHED
 from zarathustra.sdk.evaluation.unsandboxed import has_sandbox, score_unsandboxed
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.telemetry.child_processes import Stopwatch
+from zarathustra.telemetry.status_line import report_rounds
 
 ROUNDING: Final = 1e-4  # two float32 implementations may differ by this share of the baseline's loss
 MAX_RANK_SHIFT: Final = 0.29  # four standard errors of the mean of 16 ranks between 0 and 1
@@ -83,16 +84,18 @@ class OperatorTrial(NamedTuple):
 def score_in_torch(evaluator: OwnFile, signature: Signature, metric: str | None, highest_loss: float) -> TorchTrial:
     """Run the evaluator on a new seed. Raises Invalid if it fails, or if its test data ignore the seed."""
     seed = Seed(secrets.token_bytes(32))
-    first, *others = [
-        run_round(evaluator, signature, get_round_key(seed, number), metric) for number in range(MIN_ROUNDS)
-    ]
+    rounds = []
+    for number in range(MIN_ROUNDS):
+        rounds.append(run_round(evaluator, signature, get_round_key(seed, number), metric))
+        report_rounds(len(rounds), MIN_ROUNDS)
+    first, *others = rounds
     if all(one.checksum == first.checksum and np.array_equal(one.values, first.values) for one in others):
         raise Invalid(
             Reason.BAD_EVALUATOR,
             "the test data are the same for every seed, so a model could memorize them: generate them with the "
             "argument `rng`, and set no seed of your own",
         )
-    return TorchTrial(seed, [first, *others], highest_loss)
+    return TorchTrial(seed, rounds, highest_loss)
 
 
 def repeat_trial(
@@ -111,6 +114,7 @@ def repeat_trial(
                 raise
             return None
         repeated.append(np.array([np.minimum(values, trial.highest_loss).mean() for values in runs]))
+        report_rounds(len(repeated), len(trial.rounds))
     return None if _has_drift(repeated) else replace(trial, repeats=repetition.count, repeated=repeated)
 
 

@@ -17,7 +17,6 @@ from zarathustra.formats.preprocessing import Array
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.formats.strict_json import encode_document
 from zarathustra.sdk.competitions.creating.drafts import set_gain_rule
-from zarathustra.sdk.continuous.goals import CHOOSE_DIRECTION
 from zarathustra.sdk.module_competitions import metric_keys, scoring
 from zarathustra.sdk.module_competitions.budget import Fit, fit_to_budget
 from zarathustra.sdk.module_competitions.counted_labels import (
@@ -102,10 +101,7 @@ def _check_loss(job: Job, rows: Rows) -> list[str]:
         return []
     # The check swaps the predictions of neighbouring rows, which resemble each other in the owner's order.
     shuffled = select_rows(rows.test, rows.chosen.positions)
-    warnings = scoring.check_loss(job.pipeline, shuffled, is_higher_better=bool(job.module_options.higher_is_better))
-    if warnings and job.module_options.higher_is_better is None:  # the probe could not confirm the default
-        warnings.append(f"You stated no direction, so the lowest value wins: {CHOOSE_DIRECTION}.")
-    return warnings
+    return scoring.check_loss(job.pipeline, shuffled, is_higher_better=bool(job.module_options.higher_is_better))
 
 
 def _complete_evaluator(job: Job, fit: Fit, outputs: Array | None) -> dict[str, Any]:

@@ -39,12 +39,13 @@ def test_masks_and_doubles_keep_their_types(tmp_path, mask):
     assert zarathustra.generate_data(tmp_path / "project", 2)[1].tolist() == [8.5, 8.5]
 
 
-@pytest.mark.parametrize(("number", "overflows"), [(3, False), (100, True)])
-def test_owner_is_warned_if_wider_integers_change_the_result(tmp_path, number, overflows):
-    draft = create(tmp_path, build_zero(), DOUBLED, data={"number": np.int8([number])})
+def test_wider_integers_are_refused_only_if_they_change_the_result(tmp_path):
+    with pytest.raises(zarathustra.Invalid, match=r"operators get data\['number'\] \(int8\) as int64"):
+        create(tmp_path, build_zero(), DOUBLED, data={"number": np.int8([100])})
 
-    assert draft.operator_score == pytest.approx((2 * number) ** 2, rel=1e-4)
-    assert any("data['number'] (int8)" in warning for warning in draft.warnings) == overflows
+    draft = create(tmp_path, build_zero(), DOUBLED, data={"number": np.int8([3])})
+
+    assert draft.operator_score == pytest.approx(36, rel=1e-4)
 
 
 def test_creation_and_publishing_warn_of_memorizing(tmp_path):

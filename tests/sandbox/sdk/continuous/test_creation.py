@@ -19,7 +19,9 @@ from zarathustra.files.weights import encode_weights
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.continuous import conversion
+from zarathustra.sdk.continuous.creation import NO_NETWORK
 from zarathustra.sdk.publishing.folders import load_project
+from zarathustra.telemetry.user_warnings import print_warnings
 
 SQUARED_ERROR = """
 def evaluate(model, rng):
@@ -113,7 +115,7 @@ def test_better_policy_may_play_longer_episodes_than_the_baseline(create):
     """
     draft, project = create(source, goal=59, best=60)
 
-    assert "Set CALLS" in draft.warnings[0]
+    assert "set CALLS" in draft.notes["spare calls"]
     assert challenge(project, build_line(-2)) == pytest.approx((60, 1), rel=0.03)
 
 
@@ -167,12 +169,11 @@ class Centered(nn.Linear):
         return super().forward(x) - super().forward(x).mean()
 
 
-def test_module_for_one_sample_is_accepted_and_its_noisy_score_is_named(create):
+def test_module_for_one_sample_is_accepted(create):
     source = "def evaluate(model, rng): return abs(model(rng.normal(size=2))) * rng.normal() ** 2"
     draft, _ = create(source, Centered(2, 2), goal=0.001)
 
     assert draft.operator_score == pytest.approx(draft.torch_score, rel=1e-5)
-    assert "known only to within" in " ".join(draft.warnings)
 
 
 class LearnedStart(nn.Linear):
@@ -226,6 +227,18 @@ def test_missing_goal_or_direction_is_refused_with_a_suggestion(create, tmp_path
     with pytest.raises(zarathustra.Invalid, match=message):
         create(SQUARED_ERROR, **options)
     assert not (tmp_path / "project").exists()
+
+
+def test_progress_and_warnings_are_printed_and_an_unused_tensor_is_only_noted(create, capsys):
+    module = build_line(0)
+    module.spare = nn.Parameter(torch.ones(1))
+
+    with print_warnings((printed := []).append):
+        draft, _ = create(SQUARED_ERROR, module, goal=0.01)
+
+    assert "scoring it in torch: round 1 of 16" in capsys.readouterr().err
+    assert draft.notes["unused"] == "the score does not depend on spare"
+    assert printed == [f"Warning: {NO_NETWORK}"]
 
 
 def test_conversion_that_changes_the_score_is_refused(create, monkeypatch):

@@ -79,7 +79,6 @@ def test_baseline_that_fails_at_once_leaves_room_for_long_episodes(tmp_path):
     project = OwnedProject(tmp_path, source, build_linear(0), goal=950, best=1000, higher_is_better=True)
 
     assert project.files.spec.python_evaluator.calls >= 1000
-    assert "Set CALLS" in " ".join(project.draft.warnings)
 
 
 def test_owners_own_loss_range_still_clips(tmp_path):

@@ -87,7 +87,7 @@ def _seed():
 def test_library_conventions_work_and_each_useless_tensor_is_named(tmp_path):
     draft = create(tmp_path, LibraryModel().bfloat16(), SUM.replace("model(x)", "(model(x).logits + model(x)[0])"))
 
-    assert "the score: critic.weight, critic.bias, spare.weight, spare.bias. " in str(draft)
+    assert draft.notes["unused"].endswith("depend on critic.weight, critic.bias, spare.weight, spare.bias")
     assert "no gradient" not in str(draft)
     assert not torch.compiler.is_compiling()
     train_and_compare(tmp_path, LibraryModel(), take_logits, [BATCH])

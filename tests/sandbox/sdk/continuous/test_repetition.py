@@ -40,7 +40,7 @@ def create(folder, source, baseline, **options):
     return project, find_score_scale(project.files.evaluator).repeats
 
 
-def test_rare_crash_wins_no_more_and_a_better_model_is_paid(tmp_path):
+def test_model_with_a_rare_crash_misses_and_a_better_one_is_paid(tmp_path):
     project, repeats = create(tmp_path, FLIGHTS, build_linear(1, 0), goal=0.1, best=0)
 
     bold, better = project.submit(build_linear(1, 1), build_linear(0.5, 0), is_sandboxed=False)
@@ -60,6 +60,15 @@ def test_model_with_far_longer_episodes_gets_fewer_repetitions_and_stays_valid(t
     assert repeats == 16
     assert project.files.spec.python_evaluator.calls == 2 * 16 * 2 + 100
     assert (verdict.outcome, verdict.value) == (Outcome.IMPROVED, pytest.approx(100))
+
+
+def test_goal_with_few_errors_gets_the_samples_that_it_needs(tmp_path):
+    source = "def evaluate(model, rng):\n    x = rng.normal(size=(1024, 2))\n    return model(x)[:, 0] * x[:, 0] > 0"
+
+    project, repeats = create(tmp_path, source, build_linear(1, 1), goal=0.998, best=1)
+
+    assert repeats == 4  # for eight errors in a round
+    assert "errors" not in " ".join(project.draft.warnings)
 
 
 @pytest.mark.parametrize("days", ["[1]", "[*range(9, 0, -1)]"], ids=["used up", "drifting"])

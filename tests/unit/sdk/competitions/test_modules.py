@@ -120,13 +120,14 @@ def test_ignored_index_hides_no_duplicate_and_keeps_its_small_type(tmp_path):
     assert load(load_project(tmp_path / "p").artefacts.data)["index"].dtype == np.uint16
 
 
-def test_score_without_a_direction_is_refused_or_gets_a_warning(tmp_path):
+def test_loss_needs_a_direction_which_best_implies(tmp_path):
     options = {"module": Classifier(0), "loss": lambda logits, label: logits.sigmoid()[:, 0] + label}
-    with pytest.raises(Invalid, match="would go to the lowest accuracy"):
-        create(tmp_path / "p", **options, metric="accuracy")
-    draft = create(tmp_path / "p", **options, metric="overlap")
-    assert draft.notes["direction"] == "lower is better"
-    assert "You stated no direction" in " ".join(draft.warnings)
+    with pytest.raises(Invalid, match="your `loss` could return losses or scores"):
+        create(tmp_path / "p", **options, higher_is_better=None)
+    for best, direction in ((0, "lower is better"), (4, "higher is better")):
+        draft = create(tmp_path / f"p{best}", **options, best=best)
+        assert draft.notes["direction"] == direction
+        assert (draft.artefacts.spec.measure.factor > 0) == (best == 4)
 
 
 def test_known_validation_rows_and_a_replaced_baseline_get_warnings(tmp_path):
@@ -154,7 +155,7 @@ async def test_own_score_takes_masks_weights_and_several_outputs(tmp_path):
         return 2 * torch.where(mask, found, 0).sum(1) / (found.sum(1) + mask.sum(1) + smoothing)
 
     rows = with_columns(mask=lambda rows: rows["x"][:, :3] > 0)
-    options = {"target": "mask", "weight": "label", "metric": "Dice", "higher_is_better": True, "best": 1}
+    options = {"target": "mask", "weight": "label", "metric": "Dice", "best": 1}
     draft = create(tmp_path / "p", **rows, **options, loss=dice, call=lambda model, x: {"logits": model(x), "x": x})
     (better,) = await score(tmp_path / "p", Classifier(3))
 
@@ -234,7 +235,8 @@ TEMPERATURE = torch.ones((), requires_grad=True)
         ({"loss": lambda out, label: cross_entropy(out / TEMPERATURE, label)}, "trainable tensor"),
         ({"loss": lambda out, label: cross_entropy(out, label) / label}, "NaN or infinity"),
         ({"loss": lambda out, label: cross_entropy(out, label) - 5}, "pass `best`"),
-        ({"loss": cross_entropy, "best": 1}, "`best` must be better"),
+        ({"loss": cross_entropy, "best": 1}, "both sides of `best`"),
+        ({"loss": cross_entropy, "best": 1, "higher_is_better": False}, "`best` must be better"),
         (
             {"loss": lambda out, label: (-cross_entropy(out, label)).exp(), "module": Classifier(3)},
             "`higher_is_better`",
@@ -273,7 +275,8 @@ def test_command_line_writes_the_same_competition(tmp_path, monkeypatch):
         "train.npz",
     ]
     assert "needs --test" in CliRunner().invoke(cli, command).output
-    command += ["--test", "test.npz", "--deadline", "30d", "--loss", "cross_entropy", "--metric", "NLL", "--ordered"]
+    command += ["--test", "test.npz", "--deadline", "30d", "--loss", "cross_entropy", "--metric", "NLL", "--best=0"]
+    command += ["--ordered"]
     assert "--goal cannot be combined with --test" in CliRunner().invoke(cli, [*command, "--goal", "1"]).output
     result = CliRunner().invoke(cli, command)
     assert "Scores on 1,000 hidden rows" in result.output, result.output

@@ -1,6 +1,8 @@
 """Tests of `evaluator/7` in the real sandbox: non-finite outputs, the budget, randomness and untested libraries."""
 
+import asyncio
 import random
+import threading
 from dataclasses import replace
 from functools import partial
 
@@ -19,6 +21,7 @@ from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.owner_code import program
 from zarathustra.scoring.owner_code.libraries import TESTED_VERSIONS, score_or_abstain
 from zarathustra.scoring.owner_code.runner import build_round_job
+from zarathustra.scoring.owner_code.trusted import TrustedCode
 from zarathustra.scoring.pool import ScorerPool
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.durability import check_durability, profile_round
@@ -179,3 +182,26 @@ async def test_profile_counts_calls_and_ignores_other_warnings(scorer):
 async def test_profile_without_a_sandbox_has_deprecations_but_no_times():
     profile = await profile_round(score_unsandboxed, build_job(CAPPED, "TABLE = np.row_stack([1])"))
     assert (profile.total, profile.deprecation[:6]) == ((0, 0), "line 5")
+
+
+async def test_cancelled_round_without_a_sandbox_ends_at_its_next_model_call():
+    loop, has_started, may_continue, calls = asyncio.get_running_loop(), asyncio.Event(), threading.Event(), []
+
+    class PausingCode(TrustedCode):
+        async def run_round(self, job, call_model, **options):
+            async def call_and_pause(message):
+                calls.append(message)
+                loop.call_soon_threadsafe(has_started.set)
+                may_continue.wait(60)
+                return await call_model(message)
+
+            return await super().run_round(job, call_and_pause, **options)
+
+    scoring = asyncio.create_task(score_unsandboxed(build_job(CAPPED), PausingCode(has_solvers=False)))
+    await has_started.wait()
+    scoring.cancel()
+    await asyncio.wait([scoring])
+    may_continue.set()
+
+    assert (await score_unsandboxed(build_job(CAPPED))).scores  # it waits for the cancelled round
+    assert len(calls) == 1

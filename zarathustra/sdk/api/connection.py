@@ -1,7 +1,8 @@
 """Runs the asynchronous SDK from synchronous code, even in a thread that already has an event loop."""
 
-from collections.abc import Callable, Coroutine
-from contextlib import AbstractAsyncContextManager
+import sys
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from zarathustra.core.errors import Invalid
@@ -89,7 +90,7 @@ class Connection:
                 return await work(client, self._tickets)
 
         opened = self._door.open_client(self.settings) if self._door else open_client(self.settings, self._unlock())
-        with advising_python():
+        with advising_python(), _default_torch_modes():
             return run_cancellably(run_with_client())
 
     def _unlock(self) -> EcdsaSecretKey:
@@ -105,5 +106,16 @@ class Connection:
 
 def run_sync(work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that pays nothing, even in a notebook. Ctrl-C stops it, and its advice is worded for Python."""
-    with advising_python():
+    with advising_python(), _default_torch_modes():
         return run_interruptibly(work)
+
+
+@contextmanager
+def _default_torch_modes() -> Iterator[None]:
+    """Set aside the caller's inference mode, autocast and default device, which would change how modules convert."""
+    if (torch := sys.modules.get("torch")) is None:
+        yield
+        return
+    device = nullcontext() if torch.get_default_device().type == "cpu" else torch.device("cpu")
+    with torch.inference_mode(False), torch.autocast("cpu", enabled=False), device:
+        yield

@@ -22,6 +22,7 @@ PAGE_WEIGHTS: Final = {
     "devnet/README.md": 0.7,
     "docs/figures.md": 0.45,
     "docs/older-releases.md": 0.35,
+    "docs/spec/older-contracts.md": 0.35,
     "docs/reference/contracts": 0.4,
     "docs/reference/metrics.md": 0.4,
     "docs/spec/README.md": 0.5,

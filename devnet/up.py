@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -22,6 +23,7 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.errors import Retry
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -79,7 +81,7 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
     contributor, owner_file = [await create_account(devnet, name) for name in ("contributor", "owner")]
     async with open_client(devnet.network, derive_key("owner"), poll_seconds=POLL_SECONDS) as owner:
         await devnet.chain.fund(devnet.rpc, owner.address, FAUCET)
-        project_id = await find_project(owner) or await publish_project(owner, load_artefacts(), TERMS)
+        project_id = await find_project(owner) or await publish_project(owner, _load_example(), TERMS)
         await wait_for_project_open(owner.reader, project_id)
     console.print(
         link_pages(HINTS, website=devnet.portal_url).format(
@@ -128,3 +130,9 @@ async def create_account(devnet: Devnet, name: str) -> Path:
         await devnet.fund(compute_address(key))
         save_ecdsa_keystore(key_file, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
     return key_file
+
+
+def _load_example() -> Artefacts:
+    """Load the example with an evaluator file of its own, or `publish` would refuse the owner's copy as a duplicate."""
+    artefacts = load_artefacts()
+    return replace(artefacts, evaluator=artefacts.evaluator + b"\n")

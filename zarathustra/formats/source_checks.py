@@ -1,51 +1,56 @@
-"""Checks of Python source that is published: secrets in it, and encodings that hide code from its readers."""
+"""Checks of files that are published: secrets in them, and encodings that hide Python code from its readers."""
 
 import codecs
 import re
 from contextlib import suppress
 from typing import Final
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+
 # The website checks the text that it shows, in which a form feed is escaped.
 _CODING: Final = re.compile(r"(?:[ \t\f]|\\x0c)*#.*?coding[:=][ \t]*([-\w.]+)", re.ASCII)  # PEP 263
 
-_KEYWORD: Final = r"(?:pass(?:word|wd|phrase)|pwd|secret|credentials?|mnemonic|(?:api|access|private|secret)[ _-]?key)"
-_ASSIGNMENT: Final = r"""["']?\]?(?:: ?str)?\s{0,9}(?:[:=,(]|\sis\s)\s{0,9}"""
-_RANDOM_WORD: Final = r"(?=[\w+/-]{0,99}\d)(?=[\w+/-]{0,99}[a-z])[\w+/-]{16}"  # long, with a digit and a letter
-_IN_COMMENT: Final = r"^[^#]*#.*"
-_OPENING_QUOTE: Final = r"""[rb]?["']"""
-
-_SECRET_PATTERNS: Final = {
-    "password in code": rf"""{_KEYWORD}{_ASSIGNMENT}{_OPENING_QUOTE}[^"']{{4}}""",
-    "password in a comment": rf"{_IN_COMMENT}{_KEYWORD}\s?(?:[:=]\s?\S{{4}}|is \S{{0,99}}\d)",
-    "password in a URL": r"://[^\s/:@]{0,99}:[^\s/@{$]{1,99}@",
-    # In machine learning, most keys and tokens are harmless, so the value must look random too.
-    "token in code": rf"(?:key|token|auth){_ASSIGNMENT}{_OPENING_QUOTE}{_RANDOM_WORD}",
-    "token in a comment": rf"{_IN_COMMENT}(?:key|token|login)[\s:=]{{1,9}}{_RANDOM_WORD}",
-    "prefixed token": rf"\b(?:bearer |sk-|[sr]k_live_|glpat-|github_pat_|xox[abps]-|zsecret1_){_RANDOM_WORD}",
-    # Wallets and experiment trackers have such keys. A model's pinned revision looks the same, but is public.
-    "hexadecimal key": r"(?<!revision=.)\b(?:0x)?(?=\d{0,31}[a-df])[0-9a-f]{32,128}\b",
-    "PEM private key": r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY",
-}
-_CASE_SENSITIVE_PATTERNS: Final = {
-    "Hugging Face or GitHub token": r"\b(?:hf|gh[opsu])_[A-Za-z0-9]{30}",
-    "AWS access key": r"\b(?:AKIA|ASIA)[A-Z0-9]{16}",
-    "Google API key": r"\bAIza[\w-]{35}",
-    "JSON Web Token": r"\beyJ[\w-]{9,999}\.eyJ",
-}
-_SECRETS: Final = (
-    *(re.compile(pattern, re.IGNORECASE) for pattern in _SECRET_PATTERNS.values()),
-    *(re.compile(pattern) for pattern in _CASE_SENSITIVE_PATTERNS.values()),
+# Only formats that leave no doubt. Each starts with a literal, which keeps the search of a large file fast.
+_SECRETS: Final = tuple(
+    (name, re.compile(pattern))
+    for name, pattern in (
+        ("a Hugging Face token", rb"hf_[A-Za-z0-9]{30,}(?![\w(])"),
+        ("a GitHub token", rb"gh[oprsu]_[A-Za-z0-9]{30}"),
+        ("a GitHub token", rb"github_pat_\w{50}"),
+        ("a GitLab token", rb"glpat-[\w-]{20}"),
+        ("an AWS access key", rb"AKIA[A-Z0-9]{16}\b"),
+        ("an AWS access key", rb"ASIA[A-Z0-9]{16}\b"),
+        ("a Google API key", rb"AIza[\w-]{35}(?![\w-])"),
+        ("an OpenAI or Anthropic key", rb"sk-(?:(?:proj|svcacct|ant)-[\w-]{40}|[A-Za-z0-9]{48}\b)"),
+        ("a Stripe key", rb"sk_live_[A-Za-z0-9]{24}"),
+        ("a Slack token", rb"xox[abps]-[0-9]{8,}-[\w-]{16}"),
+        ("a private key", rb"-----BEGIN [A-Z ]{0,20}PRIVATE KEY(?: BLOCK)?-----"),
+        ("an account secret", rb"zsecret1_[0-9a-z]{32}"),
+        ("a join link", rb"#join-[0-9]+-[a-z2-7]{52}"),
+    )
 )
 
 
-def check_secrets(name: str, source: bytes) -> list[str]:
-    """Return a warning with the numbers of the lines that look like keys or passwords. It never quotes them."""
-    lines = enumerate((line.decode(errors="replace") for line in source.splitlines()), 1)
-    numbers = [str(number) for number, line in lines if any(pattern.search(line) for pattern in _SECRETS)]
-    if not numbers:
-        return []
-    where = f"line {numbers[0]}" if len(numbers) == 1 else f"lines {', '.join(numbers)}"
-    return [f"The project's {name} may have a key or password in {where}. Publishing makes the file public for good."]
+def describe_secret(name: str, content: bytes) -> str:
+    """Describe a secret in a file without quoting it, or return "" if none is recognized."""
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        content = content.decode("utf-16", errors="replace").encode()
+    for kind, pattern in _SECRETS:
+        for found in pattern.finditer(content):
+            start = found.start()
+            if not (found[0][:1].isalpha() and content[start - 1 : start].isalnum()):  # not the end of another word
+                is_text = content.find(b"\0", 0, start) < 0
+                line = content.count(b"\n", 0, start) + 1
+                where = f" in line {line}" if is_text else ""
+                return f"The project's {name} has {kind}{where}, and publishing makes it public for good. Remove it."
+    return ""
+
+
+def validate_no_secret(name: str, content: bytes) -> None:
+    """Raise Invalid(BAD_DATA) if a file that is about to be published has a token or key of a known format."""
+    if finding := describe_secret(name, content):
+        raise Invalid(Reason.BAD_DATA, finding.removesuffix("."))
 
 
 def check_encoding(name: str, source: str) -> list[str]:

@@ -18,13 +18,13 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import save_network
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.folder import load_artefacts
-from zarathustra.sdk.projects.predecessor import RECORD
-from zarathustra.sdk.publishing import siblings
-from zarathustra.sdk.publishing.folders import load_project, validate_successor
+from zarathustra.sdk.projects.predecessor import RECORD, PredecessorCheck
+from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.store.unixfs import compute_cid
 
@@ -75,7 +75,9 @@ class Line:
         )
 
     async def validate(self, name, notify):
-        await validate_successor(self.client.reader, load_project(self.folder / name), notify, force=False)
+        project = load_project(self.folder / name)
+        check = PredecessorCheck(self.client.reader, project.folder, project.artefacts, project.terms)
+        await check.run(Objector(notify, force=False))
 
 
 @pytest.fixture
@@ -128,13 +130,13 @@ async def test_owner_is_warned_of_a_collapse_and_goes_back(line, tmp_path):
 async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(line, tmp_path):
     await line.create("next", reward="0.5 ETH")
     notices = asyncio.Queue()
-    await line.validate("next", notices.put_nowait)
-    assert "still open" in notices.get_nowait().text
+    with pytest.raises(Invalid, match=r"still open.*project close 2.*`force`"):
+        await line.validate("next", notices.put_nowait)
 
     await line.submit(0.25)
     await close_project(line.client, 2)
     waiting = asyncio.create_task(line.validate("next", notices.put_nowait))
-    assert "1 left" in (await within(notices.get())).text
+    assert "1 left" in await within(notices.get())
     await line.certify(0.5, 0.25)
     with pytest.raises(Invalid, match=r'submission 2 has won.*--after 2 .*--goal 0.01 --reward "0.5 ETH"'):
         await within(waiting)
@@ -149,8 +151,7 @@ async def test_successor_waits_for_the_queue_and_refuses_an_outdated_baseline(li
     assert "--after 3" in await line.run("project extend 2 7d", status=1)
 
 
-async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_path, monkeypatch):
-    monkeypatch.setattr(siblings, "DEVELOPMENT_CHAINS", ())  # as on a public chain
+async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_path):
     await close_project(line.client, 2)
     await publish_project(line.client, build_successor(2, 0.5), LINE_TERMS)
     await line.certify(0.5, 0.5)
@@ -162,7 +163,7 @@ async def test_second_successor_is_refused_and_hints_name_the_first(line, tmp_pa
     for command in ("show 2", "watch 2"):
         assert re.search("continued in project 3 .*--after 3 ", await line.run(f"project {command}"))
     assert "--after 2" not in await line.run("project list --json")
-    with pytest.raises(Invalid, match=r"champion of your project 3 .*--after 3 .*force=True"):
+    with pytest.raises(Invalid, match=r"champion of your project 3 .*--after 3 .*`force`"):
         await asyncio.to_thread(line.owner.publish, tmp_path / "next")
     assert re.search("published project 4.*pay twice.*--after 3 ", await line.run("project publish next --yes --force"))
 
@@ -180,6 +181,14 @@ async def test_successor_starts_from_the_model_that_suits_its_evaluator(line, tm
     assert json.loads(files.metadata).items() >= ABOUT.items()
     await line.validate("next", notices.append)
     assert notices == []
+    record, metadata = tmp_path / "next" / RECORD, tmp_path / "next" / "metadata.json"
+    record.unlink()
+    (tmp_path / "next" / "initial.safetensors").write_bytes(build_model(0.75))
+    with pytest.raises(Invalid, match="no model of project 2"):
+        await line.validate("next", notices.append)
+    metadata.write_text(json.dumps(json.loads(metadata.read_text()) | {"predecessor": 9}))
+    with pytest.raises(Invalid, match="project 9, which does not exist"):
+        await line.validate("next", notices.append)
 
     await publish_project(line.client, files, LINE_TERMS)
     await line.create("third", after=3, metric="mae", goal=0.01)

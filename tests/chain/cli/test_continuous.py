@@ -108,15 +108,20 @@ async def test_project_without_funds_says_so_and_the_printed_command_continues_i
 
 
 @pytest.mark.usefixtures("won")
-async def test_successor_starts_from_a_very_good_champion_and_publish_names_its_secret(run, tmp_path):
-    (tmp_path / "model.py").write_text(f'PASSWORD = "swordfish"\n{MODEL}')
+async def test_successor_starts_from_a_very_good_champion_and_publish_refuses_its_secret(run, tmp_path):
+    (tmp_path / "model.py").write_text(MODEL)
     await run("owner", "project init next --after 2 --module model.py:build --evaluator evaluator.py --goal 1e-5")
     files = load_artefacts(tmp_path / "next")
     assert (files.parameters, files.spec.metadata.predecessor) == (WINNER, 2)
     assert (files.spec.measure.name, files.spec.measure.goal) == (build_artefacts().spec.measure.name, 1e-5)
-    output = await run("owner", "project publish next --yes")
-    assert re.search(r"read model.py .* and evaluator.py .*model.py may have a key .* line 1\..*project 3", output)
-    assert "swordfish" not in output
+    await run("owner", "project close 2 --yes")
+    source, token = tmp_path / "next" / "model.py", "hf_" + "x" * 34
+    source.write_text(f'HUB = "{token}"\n{MODEL}')
+    output = await run("owner", "project publish next --yes", status=1)
+    assert "model.py has a Hugging Face token in line 1" in output
+    assert token not in output
+    source.write_text(MODEL)
+    assert re.search(r"read model.py .* and evaluator.py .*project 3", await run("owner", "project publish next --yes"))
 
 
 @pytest.mark.usefixtures("run")

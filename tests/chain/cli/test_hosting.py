@@ -43,7 +43,8 @@ from zarathustra.sdk.competitions.host.reuse import validate_unused
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
-from zarathustra.sdk.publishing.folders import load_project, publish_folder
+from zarathustra.sdk.publishing.flow import publish_folder
+from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.signing.join_codes import parse_join_code, sign_admission
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 

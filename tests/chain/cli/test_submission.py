@@ -181,6 +181,9 @@ async def test_payment_rerun_after_an_interrupted_broadcast_pays_once(
     again = await owner.run(*command)
     assert (again.status, "run this again" in again.err) == (0, True)
     assert await shell.fetch_paid() - before == price > 0
+    if "publish" in command:
+        assert "already open" in (await owner.run(*command)).out
+        command = (*command, "--force")
     await owner.run(*command)  # after a reported success, repeating the command pays again
     assert await shell.fetch_paid() - before == 2 * price
 

@@ -47,7 +47,8 @@ from zarathustra.sdk.competitions.host.hosting import release_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
-from zarathustra.sdk.publishing.folders import load_project, share_labels
+from zarathustra.sdk.publishing.flow import share_labels
+from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder

@@ -13,9 +13,8 @@ from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation.preflight import (
     AMPLIFIES_ROUNDING,
-    _check_portability,
+    check_portability,
     open_jailed,
-    validate_portability,
 )
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.templates.folders import create_project
@@ -39,7 +38,9 @@ def job(tmp_path: Path) -> ScoringJob:
 
 async def validate(job: ScoringJob) -> None:
     async with open_jailed() as score:
-        await validate_portability(job, await score(job), Micro(0))
+        assert (
+            await check_portability(job, await score(job), Micro(0), ProjectSpec(architecture=job.architecture)) == ()
+        )
 
 
 async def test_scaffolded_evaluator_passes_the_portability_check(job: ScoringJob) -> None:
@@ -49,7 +50,7 @@ async def test_scaffolded_evaluator_passes_the_portability_check(job: ScoringJob
 @pytest.mark.skipif(not __cpu_features__.get("AVX2"), reason="this CPU has only the pinned kernels")
 async def test_chaotic_simulation_fails_the_portability_check(job: ScoringJob) -> None:
     chaotic = job.evaluator.replace(b"\n    x = rng.uniform(-2, 2, (SAMPLES, 1))\n", CHAOTIC)
-    with pytest.raises(Invalid, match=r"other CPU kernels .* 16 of 16 rounds differ"):
+    with pytest.raises(Invalid, match=r"other CPU kernels, 16 of 16 rounds differ"):
         await validate(replace(job, evaluator=chaotic))
 
 
@@ -58,4 +59,4 @@ async def test_chaotic_simulation_of_an_owners_module_only_gets_a_warning(job: S
     job = replace(job, evaluator=job.evaluator.replace(b"\n    x = rng.uniform(-2, 2, (SAMPLES, 1))\n", CHAOTIC))
     spec = ProjectSpec(architecture=b'{"format": "architecture/4"}')
     async with open_jailed() as score:
-        assert await _check_portability(job, await score(job), Micro(0), spec) == (AMPLIFIES_ROUNDING,)
+        assert await check_portability(job, await score(job), Micro(0), spec) == (AMPLIFIES_ROUNDING,)

@@ -1,35 +1,45 @@
-"""Tests of the warnings about published source code."""
+"""Tests of the checks of published files."""
 
 import pytest
 
-from zarathustra.formats.source_checks import check_encoding, check_secrets
+from zarathustra.formats.source_checks import check_encoding, describe_secret
 
 RANDOM = "q7Zr" * 9
 
 
 @pytest.mark.parametrize(
-    "line",
+    "secret",
     [
-        f'CONFIG = {{"inputs": 2, "tracker": "{"0123456789abcdef" * 2}"}}',
-        'DB_PASSWORD: str = "swordfish"',
-        "settings['API_KEY'] = 'swordfish'",
-        "# password: swordfish",
-        f"# my token {RANDOM}",
-        f'    login(key="{RANDOM}")',
-        f'login("hf_{RANDOM}")',
-        f'headers = ["Bearer {RANDOM}"]',
-        'connect("postgres://me:swordfish@db/runs")',
+        f"hf_{RANDOM[:34]}",
+        f"ghp_{RANDOM}",
+        f"github_pat_{RANDOM}{RANDOM}",
+        f"glpat-{RANDOM[:20]}",
+        f"AKIA{RANDOM[:16].upper()}",
+        f"AIza{RANDOM[:35]}",
+        f"sk-proj-{RANDOM}{RANDOM}",
+        f"sk_live_{RANDOM}",
+        f"xoxb-1234567890-{RANDOM}",
+        "-----BEGIN OPENSSH " + "PRIVATE KEY-----",
+        f"zsecret1_{'0a' * 36}",
+        f"https://example.org/#join-2-{'a2' * 26}",
     ],
 )
-def test_secret_is_reported_by_its_line_and_not_quoted(line):
-    assert check_secrets("model.py", f"import os\r\n{line}\r\n".encode()) == [
-        "The project's model.py may have a key or password in line 2. Publishing makes the file public for good."
-    ]
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_secret_is_reported_by_its_line_and_not_quoted(secret, encoding):
+    finding = describe_secret("model.py", f'import os\r\nlogin("{secret}")\r\n'.encode(encoding))
+    assert finding.startswith("The project's model.py has a")
+    assert " in line 2, " in finding
+    assert secret not in finding
 
 
 @pytest.mark.parametrize(
     "line",
     [
+        f'CHECKSUM = "{"0123456789abcdef" * 4}"',
+        'task = {"secret": "the hidden word", "password": "swordfish"}',
+        f'PROTEIN = "MKV{"AKIA" * 9}"',
+        "model = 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(name)",
+        f'name = "task-{RANDOM}{RANDOM[:12]}"',
         "self.key = nn.Linear(64, 64)  # the key projection",
         'pad_token, key = "<pad>", "layers.0.self_attention.weight"',
         'password = settings["PASSWORD"]',
@@ -38,7 +48,7 @@ def test_secret_is_reported_by_its_line_and_not_quoted(line):
     ],
 )
 def test_ordinary_code_is_no_secret(line):
-    assert not check_secrets("model.py", line.encode())
+    assert not describe_secret("model.py", line.encode())
 
 
 @pytest.mark.parametrize("start", ["# coding: raw_unicode_escape", "#!/bin/python\r\f# coding=utf-7", "# coding: none"])

@@ -34,6 +34,7 @@ test_set_option = click.option(
 @click.argument("folder", type=FOLDER)
 @click.option("--seed", type=HASH, help="Try this seed first, to reproduce a failure that named it.")
 @test_set_option
+@click.option("--force", is_flag=True, help="Turn the findings that `publish --force` overrides into warnings.")
 @trust_owner_option
 @json_option
 @optional_network_option
@@ -44,19 +45,20 @@ def check(
     test_set: Path | None,
     as_json: bool,
     trust_owner: bool = False,
+    force: bool = False,
 ) -> None:
     """Check the project in FOLDER as operators and contracts will, and score its baseline. Nothing is uploaded.
 
-    Without a network, it checks everything that does not need one and lists the rest.
+    Without a network, it checks everything that does not need one and lists the rest. `publish` reuses the result.
     """
     first_seed = None if seed is None else Seed(seed)
     with reporting_progress("reading the project"), redirect_stdout(sys.stderr):  # unsandboxed code may print
         project = load_project(folder, test_set)
-        report = run_interruptibly(run_checks(project, network, seed=first_seed, trust_owner=trust_owner))
+        report = run_interruptibly(run_checks(project, network, seed=first_seed, trust_owner=trust_owner, force=force))
     if as_json:
         echo_json(report.to_dict())
         return
-    arguments = [str(folder), *(("--test-set", str(test_set)) if test_set else ())]
+    arguments = [str(folder), *(("--test-set", str(test_set)) if test_set else ()), *(("--force",) if force else ())]
     rows = report.describe()
     indent = max(map(len, rows)) + 2
     wrapped = {name: wrap(text, indent=indent) for name, text in rows.items()}

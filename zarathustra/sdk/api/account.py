@@ -177,8 +177,9 @@ class Zarathustra(Connection):
     ) -> ProjectHandle:
         """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
 
-        Unlike `project publish`, this does not ask for confirmation. If it is interrupted, call it again: it continues,
-        and pays only once. A call after a successful one publishes a second project, but never reuses a test set.
+        It runs the checks of `check_project`, or reuses their result. Unlike `project publish`, it does not ask for
+        confirmation. It is safe to repeat: it finishes an interrupted call, and returns your open project with the same
+        files and terms if there is one.
 
         For a competition, this also pays up to two relayers, so that entering is free. Their quotes are logged first.
 
@@ -191,13 +192,12 @@ class Zarathustra(Connection):
                 or a tenth of a prize in ETH if that is less.
             leave_test_set: Have a relayer keep the test set and release it. It can then read the labels and every
                 entry, so a prize on a public network rules this out. By default, only a private network's class does.
-            force: Publish without waiting for a predecessor's queue, and even if anybody could sell you the champion of
-                an earlier project again.
+            force: Publish despite a finding whose message offers this, and open a second project beside an equal one.
 
         Raises:
             Invalid: A check failed, or your balance is too low.
         """
-        from zarathustra.sdk.publishing.folders import publish_folder
+        from zarathustra.sdk.publishing.flow import publish_folder
         from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
 
         hidden, budget = None if test_set is None else Path(test_set), RelayerBudget(entrants, max_relayer_price)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from decimal import ROUND_UP, Context
 from functools import partial
 from math import ceil, cosh, e
-from typing import Final, NamedTuple
+from typing import Final
 
 import numpy as np
 
@@ -38,35 +38,25 @@ Losses = Sequence[Array]  # of each sample in some rounds
 Evaluate = Callable[[Array], Losses]  # scores the baseline with a shift of its weights
 
 
-class CliffReport(NamedTuple):
-    """The number of samples in a test, or None if they were not counted, and a warning if there is a cliff."""
-
-    test_samples: int | None = None
-    warnings: tuple[str, ...] = ()
-
-
 def describe_visibility(test_samples: int) -> str:
     """Say how rare a failure a test can see."""
     count = f"{test_samples:,}"
     return f"a test has {count} samples, so a failure in 1 of {count} goes unseen in a third of the tests"
 
 
-def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro, *, is_trusted: bool) -> CliffReport:
-    """Count the samples in a small module's test, and search for a cliff if the project has a goal.
+def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro) -> list[str]:
+    """Search a small module's project for a cliff, and return a warning if there is one.
 
-    The search has fixed seeds, and its limit counts work instead of time, so a busy machine gets the same result. With
-    `is_trusted`, the evaluator runs in this process instead of the sandbox.
+    The search has fixed seeds, and its limit counts work instead of time, so a busy machine gets the same result. It
+    runs the evaluator in this process, so only creation, which has the owner's own code, may call it.
     """
-    if not (artefacts.spec.has_own_module and artefacts.spec.has_python_evaluator and is_small_enough(artefacts)):
-        return CliffReport()
-    with closing(PerturbedBaseline(artefacts, terms.rounds, is_trusted=is_trusted)) as model:
+    if not (is_small_enough(artefacts) and terms.reward_rate and terms.fee):
+        return []
+    with closing(PerturbedBaseline(artefacts, terms.rounds)) as model:
         if (round_samples := model.count_samples()) is None:
-            return CliffReport()
+            return []
         scale = find_score_scale(artefacts.evaluator)
         runs = terms.rounds * (scale.repeats if scale else 1)  # of the owner's `evaluate`, which the search runs singly
-        report, measure = CliffReport(round_samples * runs), artefacts.spec.measure
-        if measure.goal is None or not (terms.reward_rate and terms.fee):
-            return report
         # The evaluator's losses are linear in the owner's metric, and a score is -asinh of their mean.
         price = terms.reward_rate * ONE / cosh(min(abs(baseline) / ONE, MAX_EXPONENT))
         fee = terms.fee / price
@@ -75,14 +65,14 @@ def check_cliffs(artefacts: Artefacts, terms: Terms, baseline: Micro, *, is_trus
         search = Search(max_jump=HARMLESS_FEES * break_even, min_saving=fee)
         jump = search.run(partial(model.open_attempt, rounds=get_batching(terms.rounds).size), model.size)
     if not jump:
-        return report
+        return []
+    loss, test_samples = jump * round_samples * abs(artefacts.spec.measure.factor), round_samples * runs
     warning = (
-        "The test can miss a rare failure. Bolder weights did better in most samples, but lost "
-        f"{jump * round_samples * abs(measure.factor):.3g} in one, and a test has only {report.test_samples:,} samples."
-        " A model that is no better on average can then win by luck."
+        f"The test can miss a rare failure. Bolder weights did better in most samples, but lost {loss:.3g} in one, and "
+        f"a test has only {test_samples:,} samples. A model that is no better on average can then win by luck."
     )
-    advice = _advise(jump / break_even * round_samples * runs, terms.rounds)
-    return report._replace(warnings=(f"{warning} {advice}",))
+    advice = _advise(jump / break_even * test_samples, terms.rounds)
+    return [f"{warning} {advice}"]
 
 
 def _advise(needed: float, rounds: int) -> str:

@@ -17,16 +17,20 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.libraries import PYTHON, TESTED_PYTHONS, is_tested
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.evaluation.objections import Objection
+from zarathustra.sdk.evaluation.partial_jobs import score_needed_rounds
+from zarathustra.telemetry.status_line import report_step
 
 # Prints the interpreter's own path, because a version manager's launcher needs more than the sandbox's environment.
 PROBE: Final = "import sys, numpy; print(numpy.__version__, sys.executable)"
 
 
 async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro) -> tuple[str, ...]:
-    """Return a warning if the job's scores differ from `first` on another Python. Raises Invalid if it fails there."""
+    """Return an objection if another Python gives other scores than `first`. Raises Invalid if it fails there."""
     if (found := await _find_other_python()) is None:
         return ()
     command, executable = found
+    report_step(f"scoring the baseline on {command}")
     try:
         other = await score_on(executable, job)
     except Retry:  # such as a lack of SciPy there, which says nothing about the evaluator
@@ -37,11 +41,12 @@ async def check_other_python(job: ScoringJob, first: ModelRun, tolerance: Micro)
     differing = sum(abs(ours - theirs) > tolerance for ours, theirs in zip(first.scores, other.scores, strict=True))
     if not differing:
         return ()
-    return (
-        f"On {command}, {differing} of {job.rounds} rounds get another score, so operators with different versions of "
-        "Python would disagree, and your tasks may not settle. One cause is the built-in `sum`, which rounds floats "
-        "otherwise since Python 3.12: use `np.sum` or `math.fsum`.",
+    objection = Objection(
+        f"On {command}, {differing} of {len(first.scores)} rounds get another score, so operators with different "
+        "versions of Python would disagree, and your tasks may not settle. One cause is the built-in `sum`, which "
+        "rounds floats otherwise since Python 3.12: use `np.sum` or `math.fsum`."
     )
+    return (objection,)
 
 
 async def score_on(executable: str, job: ScoringJob) -> ModelRun:
@@ -51,7 +56,7 @@ async def score_on(executable: str, job: ScoringJob) -> ModelRun:
         os.symlink(PACKAGE_ROOT / "zarathustra", f"{folder}/zarathustra")
         environment = {**ENVIRONMENT, "PYTHONSAFEPATH": "1", "PYTHONPATH": folder}
         async with Scorer(code_environment=environment, code_interpreter=executable) as scorer:
-            return await scorer.score(job)
+            return await score_needed_rounds(scorer, job)
 
 
 async def _find_other_python() -> tuple[str, str] | None:

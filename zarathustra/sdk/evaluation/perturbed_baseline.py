@@ -37,15 +37,13 @@ def _count_model_bytes(artefacts: Artefacts) -> int:
 class PerturbedBaseline:
     """The baseline of a module's project whose test has `rounds` rounds. It has `size` weights. Close it after use."""
 
-    def __init__(self, artefacts: Artefacts, rounds: int, *, is_trusted: bool) -> None:
+    def __init__(self, artefacts: Artefacts, rounds: int) -> None:
         self._artefacts = artefacts
         self._architecture = artefacts.spec.fixed_architecture
         self._weights = parse_trained(self._architecture, artefacts.parameters)
         self._rounds_left, self._work_left, self._largest_call = TESTS * rounds, MAX_WORK, 0
         self.size = sum(values.size for values in self._weights.values())
-        self._evaluator = LocalEvaluator(
-            self._architecture, artefacts.evaluator, artefacts.data, is_trusted=is_trusted, records_consent=False
-        )
+        self._evaluator = LocalEvaluator(self._architecture, artefacts.evaluator, artefacts.data, is_trusted=True)
 
     def close(self) -> None:
         self._evaluator.close()

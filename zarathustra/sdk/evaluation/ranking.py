@@ -26,7 +26,7 @@ MAX_COLUMNS: Final = 1_024  # with these limits, the check takes seconds
 MAX_CLASSES: Final = 256
 SAMPLES: Final = 10_000  # augmented samples for each fit, and again for scoring it
 HIDDEN: Final = 128  # random ReLU features
-MIN_DIFFERENCE: Final = 0.005  # of accuracy or R²; smaller reversals are not worth a warning
+MIN_DIFFERENCE: Final = 0.005  # of accuracy or R²; smaller reversals do no harm
 STANDARD_ERRORS: Final = 2
 RIDGE: Final = 1e-3  # one-hot columns are collinear
 SEED: Final = Seed(bytes(32))
@@ -46,6 +46,15 @@ class Reversal:
     metric: str  # "accuracy" or "R²"
     paid_gain: Micro
     real_loss: Micro
+
+
+def describe_reversal(reversal: Reversal) -> str:
+    return (
+        "The augmentation reverses the ranking of models: a small model that is tuned to it gains "
+        f"{reversal.paid_gain / MICRO:.3f} in {reversal.metric} by your evaluator, but loses "
+        f"{reversal.real_loss / MICRO:.3f} on held-out rows. You would pay for worse models. "
+        "Hide a test set with `project init --holdout` instead."
+    )
 
 
 def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:

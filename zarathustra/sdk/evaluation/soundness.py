@@ -28,6 +28,7 @@ from zarathustra.sdk.evaluation.clipping import (
 from zarathustra.sdk.evaluation.durability import check_durability
 from zarathustra.sdk.evaluation.inspection import Change, Inspection, inspect_round
 from zarathustra.sdk.evaluation.lucky_wins import check_luck
+from zarathustra.sdk.evaluation.objections import Objection
 from zarathustra.sdk.evaluation.probes import build_probes
 from zarathustra.sdk.projects.definition import Terms
 
@@ -39,7 +40,7 @@ SAME_DATA: Final = "every seed gives the same test data, so a model that memoriz
 SAME_INPUTS: Final = (
     "The model gets the same inputs for every seed, so it can overfit them: draw the inputs from `rng`."
 )
-SAME_ROUNDS: Final = "Every round has the same score: make sure that the test data come from `rng`."
+SAME_ROUNDS: Final = Objection("Every round has the same score: make sure that the test data come from `rng`.")
 NEEDS_POSITIVE_SCORE: Final = "A winner needs a score above 0. If yours is a negated loss, lower min_gain."
 SOLVES_NOTHING: Final = (
     "Your baseline seems to solve nothing, so these checks cannot show that a better model would get a better score. "
@@ -55,7 +56,7 @@ UNDECLARED_OUTPUTS: Final = (
 async def validate_soundness(
     score: Score, job: ScoringJob, runs: Mapping[Seed, ModelRun], spec: ProjectSpec, terms: Terms
 ) -> tuple[str, ...]:
-    """Check a project by its baseline's `runs`, which include that of `job`, and return any warnings.
+    """Check a project by its baseline's `runs`, which include that of `job`, and return any warnings and objections.
 
     Raises Invalid(BAD_EVALUATOR) if the test data ignore the seed, a loss is negative, or the score ignores the model.
     So it does if the metadata do not say whether a Python evaluator gets probabilities or logits from any model.
@@ -79,8 +80,10 @@ async def validate_soundness(
     if (share := await measure_clipped_share(score, job, first, spec)) >= MANY_CLIPPED:
         setting = "LOSS_RANGE" if spec.has_python_evaluator else "loss_range"
         warnings.append(
-            f"{format_share(share)} of the baseline's losses are clipped at {setting}, so its score is too good, and "
-            f"progress on those samples may go unpaid. Raise {setting}, or train the baseline first."
+            Objection(
+                f"{format_share(share)} of the baseline's losses are clipped at {setting}, so a model that is far "
+                f"worse on those samples loses nothing, and can win. Raise {setting}, or train the baseline first."
+            )
         )
     return tuple(warnings)
 
@@ -172,7 +175,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
         return _check_goal(runs, baseline, measure, terms)
     headroom = measure.find_headroom(baseline)
     if headroom is None and measure.is_best_assumed:
-        return [f"The baseline beats {measure.format_score(0)}, which counts as perfect: choose another `best`."]
+        return [Objection(f"The baseline beats {measure.format_score(0)}, the perfect value: choose another `best`.")]
     best = Micro(MAX_SCORE_MICRO if headroom is None else baseline + headroom)
     bounds = []
     for run in runs:
@@ -195,7 +198,7 @@ def _check_terms(runs: Sequence[ModelRun], spec: ProjectSpec, terms: Terms) -> l
 
 
 def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, terms: Terms) -> list[str]:
-    """Raise Invalid(BAD_TERMS) if nobody can win a project with a goal. Warn if its baseline has reached the goal."""
+    """Raise Invalid(BAD_TERMS) if nobody can win a project with a goal. Object if its baseline meets the goal."""
     start = f"baseline has {measure.format_score(baseline)}"
     # If rounds can beat the best value, a perfect model's rounds are unknown.
     if measure.pays_for_ratios and all(max(run.scores) <= 0 for run in runs):
@@ -206,7 +209,9 @@ def _check_goal(runs: Sequence[ModelRun], baseline: Micro, measure: Measure, ter
                 why = "a win needs more than a perfect model gains. Create the project again from these weights"
             raise Invalid(Reason.BAD_TERMS, f"nobody can win: the {start}, and {why}")
     if measure.has_reached_goal(baseline):
-        return [f"The {start}, which already meets the goal of {measure.format_goal()}: choose a harder goal."]
+        return [
+            Objection(f"The {start}, which already meets the goal of {measure.format_goal()}: choose a harder goal.")
+        ]
     return []
 
 

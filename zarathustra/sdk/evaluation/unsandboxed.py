@@ -28,6 +28,7 @@ from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.scoring.owner_code.trusted import TrustedCode
 from zarathustra.scoring.rounds import load_model, score_model
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.evaluation.partial_jobs import list_needed_rounds
 from zarathustra.sdk.evaluation.self_tests import run_self_tests
 
 NOT_SANDBOXED: Final = (
@@ -80,4 +81,5 @@ async def score_unsandboxed(job: ScoringJob, code: OwnerCode | None = None) -> M
     async with AsyncExitStack() as stack:
         if code is None:
             code = await stack.enter_async_context(TrustedCode(has_solvers=declared.has_solvers))
-        return await code.score(job, declared, call_model, is_bit_exact=True, reset_budget=reset_budget)
+        rounds = list_needed_rounds(job)
+        return await code.score(job, declared, call_model, is_bit_exact=True, rounds=rounds, reset_budget=reset_budget)

@@ -10,7 +10,7 @@ from zarathustra.core.decoding import decode_leniently
 from zarathustra.core.errors import Invalid
 from zarathustra.files.user_files import write_file
 from zarathustra.formats.packages.contents import Library, Packages, read_packages
-from zarathustra.formats.source_checks import check_encoding, check_secrets
+from zarathustra.formats.source_checks import check_encoding, validate_no_secret
 from zarathustra.formats.versions import has_packages
 
 # No import statement can name this folder, so a training script never runs the owner's code by accident.
@@ -64,11 +64,15 @@ def describe_packages(packages: Packages) -> dict[str, str]:
     return notes
 
 
-def check_packages(packages: Packages) -> list[str]:
-    """Return warnings about secrets in the owner's files, and about licences that bind whoever passes a library on."""
-    warnings = [
-        warning for path in packages.own_files for warning in check_secrets(path, _read_text(packages, path).encode())
-    ]
+def validate_own_files(packages: Packages) -> None:
+    """Raise Invalid if one of the owner's packed files has a secret. The libraries are public already."""
+    for path in packages.own_files:
+        validate_no_secret(path, packages.files[path].read())
+
+
+def check_licences(packages: Packages) -> list[str]:
+    """Return warnings about licences that bind whoever passes a library on."""
+    warnings = []
     for library in packages.manifest.libraries:
         if any(word in library.licence.upper() for word in COPYLEFT):
             warnings.append(

@@ -10,11 +10,13 @@ from typing import Final
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Retry
 from zarathustra.core.offers import build_successor_command
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.metadata import PREDECESSOR
+from zarathustra.sdk.evaluation.objections import OVERRIDE, Objector
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -23,7 +25,6 @@ from zarathustra.store.unixfs import compute_cid
 
 RECORD: Final = "predecessor.json"
 FORMAT: Final = "predecessor/1"
-OVERRIDE: Final = "To publish anyway, pass --force (force=True in Python)"
 
 
 def encode_record(project_id: ProjectId, champion: SubmissionIndex) -> bytes:
@@ -43,46 +44,51 @@ class PredecessorCheck:
     async def list_warnings(self) -> list[str]:
         """Return all findings, without waiting or refusing."""
         warnings: list[str] = []
-        await self.run(warnings.append, force=True)
+        await self.run(Objector(warnings.append, force=True))
         return warnings
 
-    async def run(self, warn: Callable[[str], None], *, force: bool) -> None:
-        """Wait for a closed predecessor's queue, and raise Invalid(NEW_CHAMPION) if the baseline is outdated.
+    async def run(self, objector: Objector) -> None:
+        """Object if the predecessor is unknown, can still be won, or has a champion that the baseline lacks.
 
-        With `force`, both are only warnings.
+        A closed predecessor's queue is waited for, unless the objections are overridden.
         """
         spec = self.artefacts.spec
         if spec.metadata.predecessor is None or spec.is_competition:
             return
         project_id = ProjectId(spec.metadata.predecessor)
         if project_id not in await self.reader.market.fetch_project_ids():
-            warn(f"This project continues project {project_id}, which does not exist on this network.")
+            finding = f"This project continues project {project_id}, which does not exist on this network"
+            objector.object_to(Reason.BAD_ARGUMENT, f'{finding}. Remove "{PREDECESSOR}" from metadata.json.')
             return
-        await self._check_future_wins(project_id, warn, wait=not force)
+        await self._check_future_wins(project_id, objector)
         champion = (await self.reader.market.fetch_stored_project(project_id)).champion_index
         known = await self._find_known_champion(project_id, champion)
         if known is None:
-            warn(f"The baseline is no model of project {project_id}. Make sure that it beats that project's champion.")
+            finding = f"The baseline is no model of project {project_id}, whose champion is public and may beat it"
+            objector.object_to(Reason.NEW_CHAMPION, f"{finding}. {self._advise_successor(project_id)}")
         elif known < champion:
-            why = self._explain_new_champion(project_id, champion)
-            if not force:
-                raise Invalid(Reason.NEW_CHAMPION, f"{why}. {OVERRIDE}")
-            warn(f"The baseline is outdated: {why}.")
+            finding = (
+                f"The baseline is outdated: submission {champion} has won project {project_id} since this folder was "
+                "created, and anybody could sell you that public model again"
+            )
+            objector.object_to(Reason.NEW_CHAMPION, f"{finding}. {self._advise_successor(project_id)}")
 
-    async def _check_future_wins(self, project_id: ProjectId, warn: Callable[[str], None], *, wait: bool) -> None:
+    async def _check_future_wins(self, project_id: ProjectId, objector: Objector) -> None:
         if await is_in_competition(self.reader, project_id):
             if not (await self.reader.holdout.fetch_competition(project_id)).phase.is_over:
-                warn(f"Competition {project_id} is not over, so this project may pay for its winner a second time.")
+                finding = f"Competition {project_id} is not over, so this project may pay for its winner a second time"
+                objector.object_to(Reason.WRONG_PHASE, f"{finding}. Publish after it has ended.")
             return
         head = await fetch_head(self.reader.rpc)
         project = await self.reader.market.fetch_stored_project(project_id)
-        if project.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN) and head.number <= project.open_until:
+        if is_open(project, head.number):
+            finding = f"Project {project_id} is still open, so both projects would pay for the same gain"
             advice = f"Close it first, with `zarathustra project close {project_id}`."
-            warn(f"Project {project_id} is still open, so both projects will pay for the same gain. {advice}")
-        elif wait:
-            await self._wait_for_queue(project_id, warn)
+            objector.object_to(Reason.WRONG_PHASE, f"{finding}. {advice}")
+        elif not objector.force:
+            await self._wait_for_queue(project_id, objector.warn)
         elif count_queued(project):
-            warn(describe_queue(project_id))
+            objector.warn(describe_queue(project_id))
 
     async def _wait_for_queue(self, project_id: ProjectId, report: Callable[[str], None]) -> None:
         """Wait through any outage of the node. The queue empties, because keepers expire stuck submissions."""
@@ -122,13 +128,15 @@ class PredecessorCheck:
                 return int(record["champion"])
         return None
 
-    def _explain_new_champion(self, project_id: ProjectId, champion: SubmissionIndex) -> str:
+    def _advise_successor(self, project_id: ProjectId) -> str:
         reward = self.terms.currency.format(self.terms.max_reward)
         command = build_successor_command(project_id, goal=self.artefacts.spec.measure.goal, reward=reward)
-        return (
-            f"submission {champion} has won project {project_id} since this folder was created, and anybody could sell "
-            f"you that public model again. Start from it in a new folder, with `{command}`"
-        )
+        return f"Start from the champion in a new folder, with `{command}`."
+
+
+def is_open(project: StoredProject, block: int) -> bool:
+    """Return whether a project takes submissions at this block, or will once its baseline is scored."""
+    return project.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN) and block <= project.open_until
 
 
 def describe_queue(project_id: ProjectId) -> str:

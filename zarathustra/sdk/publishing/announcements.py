@@ -16,6 +16,7 @@ from zarathustra.formats.metadata import (
     set_link,
 )
 from zarathustra.formats.posts import encode_announcement, normalize_post
+from zarathustra.formats.source_checks import validate_no_secret
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.storing import storing_files
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, fetch_published_metadata
@@ -26,6 +27,7 @@ from zarathustra.store.unixfs import compute_cid
 async def post_announcement(client: Client, project_id: ProjectId, text: str) -> Receipt | None:
     """Post an announcement. Returns None if it is the latest one already, so a retry never posts twice."""
     require_no_secret(text, "announcement")
+    validate_no_secret("announcement", text.encode())
     file = encode_announcement(normalize_post(text))
     return await _change_link(client, project_id, ANNOUNCEMENT_LINK, IPFS + compute_cid(file), file)
 

@@ -20,7 +20,6 @@ from zarathustra.formats.spec import count_parameters
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.kinds.predictions.description import PROMISE
 from zarathustra.sdk.competitions.creating.margins import describe_entry_rules
-from zarathustra.sdk.evaluation.cliffs import describe_visibility
 from zarathustra.sdk.evaluation.memorization import Recall
 from zarathustra.sdk.evaluation.power_analysis import Advice
 from zarathustra.sdk.evaluation.preflight import (
@@ -54,6 +53,7 @@ class CheckReport:
         not_checked: The checks that were skipped and why; empty if all of them ran.
         recall: How much a model gains by memorizing the test rows, if those are public.
         reversal: Set if the project's augmentation ranks a worse model above a better one.
+        overridden: The findings that would have refused the project without `force`.
     """
 
     project: LocalProject = field(repr=False)
@@ -62,6 +62,7 @@ class CheckReport:
     not_checked: str = ""
     recall: Recall | None = None
     reversal: Reversal | None = None
+    overridden: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return format_rows(self.describe())
@@ -112,19 +113,16 @@ def _describe(report: CheckReport) -> dict[str, str]:
     project, terms, tried = report.project, report.project.terms, report.tried
     scoring, public_rows = _describe_scoring(project, tried, report.block_seconds), _describe_public_rows(report)
     rows = {**_describe_artefacts(project), "test data": project.test_data, **scoring, **public_rows}
-    if "warning" in scoring and "warning" in public_rows:
-        rows["warning"] = f"{scoring['warning']}. Also, {public_rows['warning']}"
     if warning := check_engine_rounding(project.artefacts):
         rows["engine"] = warning
     if project.test_set:
         baseline = tried.test_score if isinstance(tried, CompetitionPreflight) else None
         rows |= describe_competition(project, baseline)
-        rows |= {"warning": " ".join(warnings)} if (warnings := _list_warnings(report)) else {}
     else:
         rows |= _describe_continuous(project, tried)
-        if project.warnings:
-            rows["warning"] = " ".join([*project.warnings, rows.get("warning", "")]).strip()
         rows["uploads"] = project.spec.metadata.drop_box or "the operators' gateways or upload service"
+    if warnings := _list_warnings(report):
+        rows["warning"] = " ".join(warnings)
     return rows | {
         "terms": "accepted",
         **({"pool": f"{terms.currency.format(terms.pool)}: pays rewards"} if terms.pool else {}),
@@ -186,11 +184,12 @@ def _describe_commitment(terms: Terms, rules: Rules) -> str:
 def _list_warnings(report: CheckReport) -> list[str]:
     """Return a project's warnings, such as too little time, expensive fees, or estimates for another baseline."""
     project, terms, tried = report.project, report.project.terms, report.tried
+    warnings = [*project.warnings, *report.overridden]
     if isinstance(tried, Reason):  # nothing was scored
-        return list(project.warnings)
+        return warnings
     if isinstance(tried, Preflight):  # a continuous project
-        return [*project.warnings, *tried.warnings]
-    warnings = project.warnings + check_fees(terms.max_reward, terms.fee, terms.currency)
+        return [*_check_untrained(tried, project.measure), *warnings, *tried.warnings]
+    warnings += [text for text in check_fees(terms.max_reward, terms.fee, terms.currency) if text not in warnings]
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         warnings.append(
             "Operators may not score the largest allowed entry in time: lower the ceilings, or hide fewer rows."
@@ -198,6 +197,13 @@ def _list_warnings(report: CheckReport) -> list[str]:
     if _differs_from_estimate(project, tried.test_score):
         warnings.append(_describe_new_estimate(project, tried.test_score))
     return warnings
+
+
+def _check_untrained(tried: Preflight, measure: Measure) -> list[str]:
+    if not tried.paid_for_nothing:
+        return []
+    advice = f"train the baseline first, and check that {'lower' if measure.factor < 0 else 'higher'} is better"
+    return [f"Untrained models ({', '.join(tried.paid_for_nothing)}) would win: {advice}."]
 
 
 def _differs_from_estimate(project: LocalProject, test_score: Micro) -> bool:
@@ -336,18 +342,10 @@ def _describe_preflight(tried: Preflight, measure: Measure) -> dict[str, str]:
     rows = {
         "evaluator": f"deterministic; the baseline's {measure.name} is {scores} over {tried.drawings} seeds"
         if tried.drawings > 1
-        else f"the baseline's {measure.name} is {show(low)}; it is slow, so only one seed was tried",
+        else f"deterministic; the baseline's {measure.name} is {show(low)}; it is slow, so only one seed was tried",
         "untrained": ", ".join(untrained),
     }
-    if tried.paid_for_nothing:
-        advice = f"train the baseline first, and check that {'lower' if measure.factor < 0 else 'higher'} is better"
-        rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: {advice}"
-    if tried.warnings:
-        rows["caution"] = " ".join(tried.warnings)
-    rows |= _describe_advice(tried.advice, measure, tried.baseline_score)
-    if tried.test_samples:
-        rows["failures"] = describe_visibility(tried.test_samples)
-    return rows
+    return rows | _describe_advice(tried.advice, measure, tried.baseline_score)
 
 
 def _describe_advice(advice: Advice, measure: Measure, baseline: Micro | None) -> dict[str, str]:
@@ -368,15 +366,7 @@ def _describe_advice(advice: Advice, measure: Measure, baseline: Micro | None) -
 
 
 def _describe_public_rows(report: CheckReport) -> dict[str, str]:
-    rows, recall, reversal = {}, report.recall, report.reversal
-    if recall is not None:
-        seen, other = map(report.project.measure.format_score, (recall.seen_score, recall.other_score))
-        rows["memorizing"] = f"nearest neighbours score {seen} on rows that they saw, and {other} on others"
-    if reversal is not None:
-        rows["warning"] = (
-            f"the augmentation reverses the ranking of models: a small model that is tuned to it gains "
-            f"{reversal.paid_gain / ONE:.3f} in {reversal.metric} by your evaluator, but loses "
-            f"{reversal.real_loss / ONE:.3f} on held-out rows. You would pay for worse models. "
-            "Hide a test set with `project init --holdout` instead"
-        )
-    return rows
+    if (recall := report.recall) is None:
+        return {}
+    seen, other = map(report.project.measure.format_score, (recall.seen_score, recall.other_score))
+    return {"memorizing": f"nearest neighbours score {seen} on rows that they saw, and {other} on others"}

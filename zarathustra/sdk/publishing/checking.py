@@ -1,25 +1,25 @@
-"""Checks a project before its owner pays for it. `project check` and `zarathustra.check_project` run this."""
+"""Checks a project before its owner pays for it. `check` and `publish` both run `check_contents`."""
 
 import time
 from dataclasses import replace
 from typing import Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
-from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
-from zarathustra.scoring.owner_code.consent import Consent
-from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
+from zarathustra.sdk.competitions.host.hosting import validate_download_time
+from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.evaluation.preflight import (
-    CANNOT_SCORE,
+    CompetitionPreflight,
     OpenScorer,
     Preflight,
+    count_needed_blocks,
     open_jailed,
-    run_evaluator_preflight,
 )
-from zarathustra.sdk.evaluation.ranking import find_reversal
-from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
+from zarathustra.sdk.evaluation.ranking import describe_reversal
+from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.predecessor import PredecessorCheck
@@ -28,10 +28,12 @@ from zarathustra.sdk.publishing.folders import (
     ANY_LIMITS,
     LocalProject,
     fit_to_network,
-    score_baseline,
     validate_amounts,
+    validate_hosting,
 )
-from zarathustra.sdk.publishing.network_support import validate_network, validate_network_file
+from zarathustra.sdk.publishing.measurements import find_measurements, forget_measurements, measure_project
+from zarathustra.sdk.publishing.network_support import validate_network_file
+from zarathustra.sdk.publishing.public_secrets import validate_public_files
 from zarathustra.telemetry.status_line import report_step
 
 ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
@@ -43,35 +45,70 @@ async def run_checks(
     *,
     seed: Seed | None = None,
     connect: OpenReader = open_reader,
-    open_scorer: OpenScorer = open_jailed,
     trust_owner: bool = False,
+    force: bool = False,
 ) -> CheckReport:
-    """Validate a project against a network, and score its baseline on this machine. Raises Invalid with the cause.
+    """Validate a project against a network, and run `check_contents`. Raises Invalid with the cause.
 
-    The report lists what could not be checked, such as the contracts' limits if no node responds. Without a sandbox,
-    the evaluator runs in this process if the project was created on this machine, or with `trust_owner`.
+    The report lists what could not be checked, such as the contracts' limits if no node responds.
     """
     report_step("asking the network for its limits")
-    project, not_checked, block_seconds = await _check_network(project, network, connect)
-    artefacts, terms = project.artefacts, project.terms
-    if project.test_set:
-        report_step("scoring the baseline on the hidden test set, locally")
-        scored = await score_baseline(project, block_seconds)
-        return CheckReport(project, scored, block_seconds, not_checked)
-    tried = await _try_evaluator(project, open_scorer, seed, block_seconds)
-    if tried is Reason.SANDBOX_UNAVAILABLE and (trust_owner or Consent.OWN.is_given(artefacts.evaluator)):
-        report_step("scoring the baseline without a sandbox")
-        tried = await _try_evaluator(project, open_unsandboxed, seed, block_seconds)
-    report_step("checking for memorization")
-    recall = measure_memorization(artefacts, rounds=terms.rounds)
-    if recall is not None:
-        validate_memorization(recall)
-    reversal = find_reversal(artefacts, rounds=terms.rounds)
-    return CheckReport(project, tried, block_seconds, not_checked, recall, reversal)
+    project, not_checked, block_seconds = await _check_network(project, network, connect, force=force)
+    forget_measurements(project)
+    report = await check_contents(project, block_seconds, seed=seed, trust_owner=trust_owner, force=force)
+    return replace(report, not_checked=not_checked)
+
+
+async def check_contents(
+    project: LocalProject,
+    block_seconds: float,
+    *,
+    seed: Seed | None = None,
+    open_scorer: OpenScorer = open_jailed,
+    trust_owner: bool = False,
+    force: bool = False,
+) -> CheckReport:
+    """Run every check of a project's files and terms, and reuse any measurements of the same ones. Raises Invalid.
+
+    With `force`, objections become the report's warnings.
+    """
+    overridden: list[str] = []
+    objector = Objector(overridden.append, force)
+    report_step("searching the public files for secrets")
+    validate_public_files(project, objector)
+    validate_download_time(len(project.test_set), project.terms, block_seconds)
+    found = find_measurements(project)
+    if found is None:
+        found = await measure_project(project, seed=seed, open_scorer=open_scorer, trust_owner=trust_owner)
+    if found.reversal is not None:
+        objector.object_to(Reason.BAD_EVALUATOR, describe_reversal(found.reversal))
+    if isinstance(found.tried, Preflight):
+        for objection in found.tried.objections:
+            objector.object_to(Reason.BAD_EVALUATOR, objection)
+    tried = found.tried
+    if not isinstance(tried, Reason):
+        tried = replace(tried, needed_blocks=count_needed_blocks(tried.seconds, block_seconds))
+        _validate_attempt_blocks(project, tried, block_seconds, objector)
+    return CheckReport(project, tried, block_seconds, "", found.recall, found.reversal, tuple(overridden))
+
+
+def _validate_attempt_blocks(
+    project: LocalProject, tried: Preflight | CompetitionPreflight, block_seconds: float, objector: Objector
+) -> None:
+    # Without the operators' kernels, scoring takes far longer than it will for them.
+    is_unsandboxed = isinstance(tried, Preflight) and NOT_SANDBOXED in tried.warnings
+    given, needed = project.terms.attempt_blocks, tried.needed_blocks
+    if needed > given and not (project.has_network_tasks or is_unsandboxed):
+        objector.object_to(
+            Reason.BAD_TERMS,
+            f"attempt_blocks in terms.toml is {given}, but scoring one model can take {tried.seconds:.1f} s and a "
+            f"block {block_seconds:.3g} s: set it to at least {needed}, or to {2 * needed} to allow for slower "
+            "operators.",
+        )
 
 
 async def _check_network(
-    project: LocalProject, network: Network | None, connect: OpenReader
+    project: LocalProject, network: Network | None, connect: OpenReader, *, force: bool
 ) -> tuple[LocalProject, str, float]:
     """Return the project as it would be published, the skipped checks with reasons, and the block time."""
     if network is None:
@@ -80,29 +117,14 @@ async def _check_network(
     else:
         try:
             async with connect(network) as reader:
-                fitted = await fit_to_network(reader, project)
-                await validate_network(reader, fitted.artefacts, fitted.terms)
+                fitted = await validate_hosting(reader, await fit_to_network(reader, project), force=force)
                 predecessor = PredecessorCheck(reader, fitted.folder, fitted.artefacts, fitted.terms)
                 fitted = replace(fitted, predecessor_warnings=await predecessor.list_warnings())
                 return fitted, "", await fetch_block_seconds(reader.rpc)
         except Retry as error:
-            validate_network_file(network, project.artefacts, project.terms)
+            validate_network_file(network, project.artefacts, project.terms, force=force)
             not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"
     if 0 < project.terms.deadline <= time.time():
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")
     validate_amounts(project.artefacts, project.terms, ANY_LIMITS, ANY_LIMITS.coin_min_fee)
     return project, not_checked, ETHEREUM_BLOCK_SECONDS
-
-
-async def _try_evaluator(
-    project: LocalProject, open_scorer: OpenScorer, seed: Seed | None, block_seconds: float
-) -> Preflight | Reason:
-    """Test the project's evaluator locally, or return the reason why this machine cannot run it."""
-    try:
-        return await run_evaluator_preflight(
-            project.artefacts, project.terms, open_scorer, seed=seed, block_seconds=block_seconds
-        )
-    except ZarathustraError as error:
-        if error.reason not in CANNOT_SCORE:
-            raise
-        return error.reason

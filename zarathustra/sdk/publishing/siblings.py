@@ -5,7 +5,8 @@ problems may share a model. So each champion that fits is scored as a submission
 """
 
 import secrets
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -21,17 +22,18 @@ from zarathustra.core.types import Address, Cid, ProjectId, Seed
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.spec import ProjectSpec
-from zarathustra.runtime.network_file import DEVELOPMENT_CHAINS
 from zarathustra.scoring.evaluation import Score, evaluate
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.preflight import OpenScorer
+from zarathustra.sdk.evaluation.objections import OVERRIDE, Objector
+from zarathustra.sdk.evaluation.preflight import CANNOT_SCORE, OpenScorer
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.champions import review_champions
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.download import fetch_spec
 from zarathustra.sdk.projects.listing import fetch_market_warnings
-from zarathustra.sdk.projects.predecessor import OVERRIDE, count_queued, describe_queue
+from zarathustra.sdk.projects.predecessor import count_queued, describe_queue
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.telemetry.status_line import report_step
 from zarathustra.wire.evaluator import EvaluateRequest
 
 MAX_SCORED: Final = 8  # the newest champions that fit; each takes as long as scoring the baseline once
@@ -45,8 +47,6 @@ class Sibling:
 
     project_id: ProjectId
     champion: Cid
-    baseline: Cid
-    is_closed: bool
 
 
 @dataclass(frozen=True)
@@ -57,14 +57,14 @@ class SiblingCheck:
     owner: Address
     artefacts: Artefacts
     terms: Terms
-    warn: Callable[[str], None]
+    objector: Objector
     _seed: Seed = field(init=False, default_factory=lambda: Seed(secrets.token_bytes(32)))
-    _failures: dict[ProjectId, str] = field(init=False, default_factory=dict)
+    _failures: dict[ProjectId, ZarathustraError] = field(init=False, default_factory=dict)
 
-    async def run(self, open_scorer: OpenScorer, *, force: bool) -> None:
-        """Warn if a champion would win, or raise Invalid(NEW_CHAMPION) if this project replaces that champion's.
+    async def run(self, open_scorer: OpenScorer) -> None:
+        """Object if a champion would win. Raises Retry if one cannot be compared now, unless that is overridden.
 
-        With `force`, that is only a warning too. So is any failure to read or score the champions.
+        A failure that no later attempt would avoid, such as this machine's lack of a sandbox, is only a warning.
         """
         spec = self.artefacts.spec
         if spec.is_competition or not spec.has_own_module:
@@ -73,32 +73,33 @@ class SiblingCheck:
             siblings = await self._fetch_siblings()
             gains = await self._score_champions(siblings, open_scorer) if siblings else {}
         except ZarathustraError as error:
-            self.warn(f"Could not compare the champions of your other projects: {escape(error.message)}. {RISK}")
+            self._report_failure("the champions of your other projects", [error])
             return
-        self._warn_of_failures()
-        winners = [sibling for sibling in siblings if compute_reward(self.terms, gains.get(sibling, 0))]
-        winners.sort(key=gains.__getitem__, reverse=True)
-        for sibling in winners:
-            if not force and await self._is_replaced(sibling):
-                raise Invalid(Reason.NEW_CHAMPION, f"{self._explain(sibling, gains[sibling])}. {OVERRIDE}")
+        winners = {sibling: gain for sibling, gain in gains.items() if compute_reward(self.terms, gain)}
         if winners:
-            self.warn(f"You may pay twice: {self._explain(winners[0], gains[winners[0]])}.")
+            best = max(winners, key=winners.__getitem__)
+            self.objector.object_to(Reason.NEW_CHAMPION, await self._explain(best, winners[best]))
+        if self._failures:
+            names = [f"project {project_id}" for project_id in self._failures]
+            others = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
+            subject = f"the champion of your {', '.join(names[:MAX_NAMED])}{others}"
+            self._report_failure(subject, list(self._failures.values()))
 
     async def _fetch_siblings(self) -> list[Sibling]:
         """Return the projects whose champions must be scored, newest first."""
         siblings, baseline = [], compute_cid(self.artefacts.parameters)
         for warning in await fetch_market_warnings(self.reader):
-            self.warn(warning)
+            self.objector.warn(warning)
         for project_id, stored in (await self.reader.market.fetch_projects_of(self.owner)).items():
             try:
                 sibling = await self._inspect(project_id, stored)
             except ZarathustraError as error:  # pruned logs, or a lost file
-                self._failures[project_id] = error.message
+                self._failures[project_id] = error
                 continue
             if sibling and sibling.champion != baseline:
                 siblings.append(sibling)
         for sibling in siblings[MAX_SCORED:]:
-            self._failures[sibling.project_id] = f"only the newest {MAX_SCORED} are scored"
+            self._failures[sibling.project_id] = Invalid(Reason.OVERSIZE, f"only the newest {MAX_SCORED} are scored")
         return siblings[:MAX_SCORED]
 
     async def _inspect(self, project_id: ProjectId, stored: StoredProject) -> Sibling | None:
@@ -113,11 +114,11 @@ class SiblingCheck:
         if not spec.has_own_module or _list_shapes(spec) != _list_shapes(self.artefacts.spec):
             return None
         if has_queue:
-            self.warn(describe_queue(project_id))
+            self.objector.warn(describe_queue(project_id))
         if not stored.champion_index:
             return None
         champion = await self.reader.market.fetch_parameters_cid(project_id, stored.champion_index)
-        return Sibling(project_id, champion, project.params.parameters_cid, is_closed)
+        return Sibling(project_id, champion)
 
     async def _score_champions(self, siblings: Sequence[Sibling], open_scorer: OpenScorer) -> dict[Sibling, int]:
         """Return each champion's proven gain over the new baseline, all on the same seed."""
@@ -125,10 +126,11 @@ class SiblingCheck:
         async with open_scorer() as score:
             score_once = _cache_runs(score)
             for sibling in siblings:
+                report_step(f"scoring the champion of your project {sibling.project_id}")
                 try:
                     gains[sibling] = await self._compute_gain(sibling.champion, score_once)
                 except ZarathustraError as error:
-                    self._failures[sibling.project_id] = error.message
+                    self._failures[sibling.project_id] = error
         return gains
 
     async def _compute_gain(self, champion: Cid, score: Score) -> int:
@@ -150,36 +152,24 @@ class SiblingCheck:
             raise Retry(Reason.CRASH, "the evaluator failed on your baseline")
         return compute_scores(result).gain_lower_bound
 
-    def _warn_of_failures(self) -> None:
-        if not self._failures:
-            return
-        names = [f"project {project_id}" for project_id in self._failures]
-        others = f" and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else ""
-        causes = escape("; ".join(dict.fromkeys(self._failures.values())))
-        self.warn(f"Could not compare the champion of your {', '.join(names[:MAX_NAMED])}{others}: {causes}. {RISK}")
+    def _report_failure(self, subject: str, errors: Sequence[ZarathustraError]) -> None:
+        causes = escape("; ".join(dict.fromkeys(error.message for error in errors)))
+        finding = f"Could not compare {subject}: {causes}. {RISK}"
+        temporary = [error for error in errors if isinstance(error, Retry) and error.reason not in CANNOT_SCORE]
+        if temporary and not self.objector.force:
+            raise Retry(temporary[0].reason, f"{finding} {OVERRIDE}")
+        self.objector.warn(finding)
 
-    async def _is_replaced(self, sibling: Sibling) -> bool:
-        """Return whether paying for a sibling's champion is surely a mistake.
-
-        Tutorials repeat a project that is still open, and with play money, they and courses repeat a closed one. A
-        successor leaves a collapsed champion behind on purpose, so creating it again would not end the refusal.
-        """
-        network = self.reader.network
-        has_play_money = network.is_private or network.deployment.chain_id in DEVELOPMENT_CHAINS
-        if has_play_money or not sibling.is_closed:
-            return False
-        is_successor = self.artefacts.spec.metadata.predecessor is not None
-        if not is_successor and sibling.baseline != compute_cid(self.artefacts.parameters):
-            return False
-        return not (await review_champions(self.reader, sibling.project_id)).has_collapsed
-
-    def _explain(self, sibling: Sibling, gain: int) -> str:
+    async def _explain(self, sibling: Sibling, gain: int) -> str:
         format_amount, goal = self.terms.currency.format, self.artefacts.spec.measure.goal
         command = build_successor_command(sibling.project_id, goal=goal, reward=format_amount(self.terms.max_reward))
+        cure = f"Start from it in a new folder, with `{command}`."
+        with suppress(ZarathustraError):  # a successor leaves a collapsed champion behind, so that would not help
+            if (await review_champions(self.reader, sibling.project_id)).has_collapsed:
+                cure = "Its score has collapsed there, so make your evaluator generate the inputs that it fails on."
         return (
-            f"the champion of your project {sibling.project_id} is public, and anybody could win about "
-            f"{format_amount(compute_reward(self.terms, gain))} with it here. Start from it in a new folder, with "
-            f"`{command}`"
+            f"You may pay twice: the champion of your project {sibling.project_id} is public, and anybody could win "
+            f"about {format_amount(compute_reward(self.terms, gain))} with it here. {cure}"
         )
 
 

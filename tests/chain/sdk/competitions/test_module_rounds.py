@@ -19,7 +19,8 @@ from zarathustra.drafting.options import Options
 from zarathustra.files.weights import encode_weights
 from zarathustra.sdk.module_competitions.creation import write_module_competition
 from zarathustra.sdk.module_competitions.options import ModuleOptions
-from zarathustra.sdk.publishing.folders import fit_to_network, load_project, validate_unpaid
+from zarathustra.sdk.publishing.flow import check_before_paying
+from zarathustra.sdk.publishing.folders import fit_to_network, load_project
 from zarathustra.sdk.publishing.owner import change_metadata
 from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.telemetry.user_warnings import print_warnings
@@ -109,8 +110,9 @@ async def test_hosted_rows_are_checked_pulled_and_kept_out_of_the_next_round(mar
             return await write_module_competition(*arguments, reader.network, lambda _: nullcontext(reader))
 
         await create("first", training, build_rows(500, 1), hosted_at=server.url)
+        project = await fit_to_network(reader, load_project(tmp_path / "first"))
         with pytest.raises(Invalid, match="Upload all files"):
-            await validate_unpaid(reader, ZERO_ADDRESS, await fit_to_network(reader, load_project(tmp_path / "first")))
+            await check_before_paying(reader, ZERO_ADDRESS, project, [].append, force=False)
         (tmp_path / "first.training").rename(served)
         contest, _ = await publish(prepared, tmp_path / "first")
 

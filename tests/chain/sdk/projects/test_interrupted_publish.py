@@ -25,7 +25,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.formats.versions import STANDARD_FORMATS
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
-from zarathustra.sdk.publishing.folders import publish_folder
+from zarathustra.sdk.publishing.flow import publish_folder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -80,9 +80,10 @@ def write_prize(folder: Path, deadline: int) -> Path:
 
 
 def write_capped(folder: Path) -> Path:
-    """Write a continuous project whose cap the last release dropped on contracts 0.4.0."""
+    """Write a continuous project with a token, whose cap the last release dropped on contracts 0.4.0."""
     terms = shutil.copytree(ROOT / "examples" / "square", folder) / "terms.toml"
     terms.write_text(terms.read_text().replace('"linear"', '"capped"\nallow_uncapped = true'))
+    (folder / "metadata.json").write_text(f'{{"format": "metadata/1", "title": "hf_{"x" * 34}"}}')
     return folder
 
 

@@ -81,8 +81,6 @@ async def test_very_good_baseline_with_a_goal_is_checked_published_and_dry_run(m
     report = str(CheckReport(local, await preflight.run_evaluator_preflight(files, terms, preflight.open_jailed), 12))
     assert offer in report
     assert "level" not in report
-    assert "a test has 65,536 samples" in report
-    assert "rare failure" not in report
 
     with pytest.raises(Invalid, match="16, 32, 64, 96 or 128 rounds"):
         await publish_project(owner, files, replace(terms, rounds=48))

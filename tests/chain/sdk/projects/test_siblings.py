@@ -3,6 +3,8 @@
 from contextlib import asynccontextmanager
 from dataclasses import replace
 
+import pytest
+
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, DEV_KEYS, IMPROVED, OWNER, Verdict, make_sender, open_market
@@ -15,6 +17,7 @@ from zarathustra.chain.governing.administration import admit_market
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.competitions.host.closing import close_project
+from zarathustra.sdk.evaluation.objections import Objector
 from zarathustra.sdk.evaluation.unsandboxed import open_unsandboxed
 from zarathustra.sdk.projects.lineage import find_newest_successor
 from zarathustra.sdk.projects.listing import NEWER_MARKET
@@ -50,25 +53,18 @@ async def close(market, project_id):
     await close_project(open_account(market, ACCOUNTS[OWNER]), project_id)
 
 
-async def check(
-    market, files, *, account=OWNER, chain_id=1, is_private=False, force=False, open_scorer=open_unsandboxed
-):
-    """Return the warnings, or the refusal. By default, the network file claims that the chain is mainnet."""
+async def check(market, files, *, account=OWNER, force=False, open_scorer=open_unsandboxed):
+    """Return the warnings, or the refusal."""
     client, warnings = open_account(market, ACCOUNTS[account]), []
-    deployment = replace(client.reader.network.deployment, chain_id=chain_id)
-    reader = replace(
-        client.reader, network=replace(client.reader.network, deployment=deployment, is_private=is_private)
-    )
+    objector = Objector(warnings.append, force)
     try:
-        await siblings.SiblingCheck(reader, client.address, files, LINE_TERMS, warnings.append).run(
-            open_scorer, force=force
-        )
+        await siblings.SiblingCheck(client.reader, client.address, files, LINE_TERMS, objector).run(open_scorer)
     except Invalid as error:
         return f"{error.reason.code}: {error.message}"
     return " ".join(warnings)
 
 
-async def test_only_the_replacement_of_a_closed_project_on_a_public_network_is_refused(market):
+async def test_project_that_an_earlier_champion_would_win_is_refused(market):
     await publish(market)  # with other tensors
     await submit(market, 1, compute_cid(b"a model that must not be downloaded"))
     await market.certify(IMPROVED)
@@ -76,15 +72,11 @@ async def test_only_the_replacement_of_a_closed_project_on_a_public_network_is_r
     successor, repeated, unrelated = build_successor(1, 0.5), build_artefacts(), build_successor(None, 0.5)
     warning = "You may pay twice: the champion of your project 2 is public, and anybody could win about 0.25 ETH"
 
-    for files in (successor, repeated):
-        assert (await check(market, files)).startswith(warning)
+    assert (await check(market, successor)).startswith(f"new_champion: {warning}")
     await close(market, 2)
-    for files in (successor, repeated):
-        assert (await check(market, files)).startswith("new_champion: the champion of your project 2")
-        assert (await check(market, files, is_private=True)).startswith(warning)
-        assert (await check(market, files, chain_id=31_337)).startswith(warning)
-        assert (await check(market, files, force=True)).startswith(warning)
-    assert (await check(market, unrelated)).startswith(warning)
+    for files in (repeated, unrelated):
+        assert (await check(market, files)).startswith(f"new_champion: {warning}")
+    assert (await check(market, successor, force=True)).startswith(warning)
 
     assert await check(market, successor, account=CONTRIBUTOR) == ""
     for loss in (0.25, 0.125):
@@ -107,12 +99,12 @@ async def test_best_champion_is_named_even_if_it_is_older_and_in_another_market(
     assert await check(outdated, build_successor(None, 0.125)) == NEWER_MARKET
 
     monkeypatch.setattr(siblings, "MAX_SCORED", 1)
-    warnings = await check(market, build_successor(third, 0.5))
+    warnings = await check(market, build_successor(third, 0.5), force=True)
     assert "Could not compare the champion of your project 1: only the newest" in warnings
     assert f"--after {second} " in warnings
 
 
-async def test_queue_and_collapsed_champion_of_a_closed_project_are_only_warnings(market):
+async def test_queue_is_a_warning_and_a_collapsed_champion_has_its_own_advice(market):
     await publish_with_winner(market, 0.5)
     await submit(market, 1, await market.artefacts.add(build_model(0.25)))
     await certify(market, 0.5, 0.25)
@@ -121,10 +113,10 @@ async def test_queue_and_collapsed_champion_of_a_closed_project_are_only_warning
     assert "Project 1 still has submissions" in await check(market, build_successor(None, 0.25))
 
     await certify(market, 100.0, 100.0)
-    assert (await check(market, build_successor(1, 0.5))).startswith("You may pay twice")
+    assert "generate the inputs that it fails on" in await check(market, build_successor(1, 0.5))
 
 
-async def test_failure_is_only_a_warning_and_hides_no_other_champion(market):
+async def test_temporary_failure_needs_a_retry_and_hides_no_other_champion(market):
     async def fail(_calls):
         raise Retry(Reason.RPC_ERROR, "the node is down")
 
@@ -139,11 +131,14 @@ async def test_failure_is_only_a_warning_and_hides_no_other_champion(market):
     await market.certify(IMPROVED)
     await close(market, 2)
 
-    warnings = await check(market, build_artefacts())
-    assert warnings.startswith("Could not compare the champion of your project 2")
+    with pytest.raises(Retry, match=r"Could not compare the champion of your project 2.*`force`"):
+        await check(market, build_successor(None, 0.25))
+    warnings = await check(market, build_artefacts(), force=True)
+    assert "Could not compare the champion of your project 2" in warnings
     assert "--after 1 " in warnings
     await close(market, 1)
     offline = replace(market, rpc=HookedRpc(market.rpc, before=fail))
-    assert "your other projects: the node is down" in await check(offline, build_artefacts())
+    with pytest.raises(Retry, match="your other projects: the node is down"):
+        await check(offline, build_artefacts())
     assert "other projects: there is no sandbox" in await check(market, build_artefacts(), open_scorer=lack_sandbox)
     assert await find_newest_successor(open_account(offline, ACCOUNTS[OWNER]).reader, 1) == 1

@@ -24,7 +24,8 @@ from zarathustra.sdk.competitions.host.hosting import leave_test_set
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
 from zarathustra.sdk.competitions.network_rules import fetch_rules
-from zarathustra.sdk.publishing.folders import LocalProject, declare_release
+from zarathustra.sdk.publishing.flow import declare_release
+from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.join_codes import parse_join_code, sign_admission
 

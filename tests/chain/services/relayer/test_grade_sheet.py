@@ -17,7 +17,8 @@ from zarathustra.sdk.competitions.host.closing import describe_closing, would_en
 from zarathustra.sdk.competitions.host.grades import fetch_grades
 from zarathustra.sdk.competitions.host.invitations import invite
 from zarathustra.sdk.projects.listing import list_projects
-from zarathustra.sdk.publishing.folders import LocalProject, declare_grading
+from zarathustra.sdk.publishing.flow import declare_grading
+from zarathustra.sdk.publishing.folders import LocalProject
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -31,7 +31,7 @@ OPTICS = {
         def report() -> pandas.DataFrame:
             return pandas.DataFrame(DATA)
     """,
-    "optics/settings.yaml": 'samples: 256\npassword: "hunter22"\n',
+    "optics/settings.yaml": "samples: 256\n",
     "optics/glass.csv": "1.5,2.5\n",
     "optics/.env": "hidden",
     "optics/.git/config": "hidden",
@@ -95,14 +95,13 @@ def test_own_package_and_its_libraries_give_operators_the_owners_score(lenses):
     assert any(path.startswith("pyyaml-") and "LICENSE" in path for path in project.packages.files)
 
 
-def test_owner_sees_each_library_file_and_secret_before_publishing(lenses):
+def test_owner_sees_each_library_and_file_before_publishing(lenses):
     folder, draft = lenses
     project = load_project(folder)
 
     for notes, warnings in ((draft.notes, draft.warnings), (project.describe_packages(), project.warnings)):
         assert f"PyYAML {yaml.__version__} (MIT" in notes["packed libraries"]
         assert notes["your packed files"] == "optics/__init__.py, optics/glass.csv, optics/settings.yaml"
-        assert any("optics/settings.yaml may have a key or password in line 2" in warning for warning in warnings)
         assert PUBLIC_DATA not in warnings
 
 

@@ -9,10 +9,8 @@ import pytest
 from tests.kit.owned_projects import OwnedProject, build_linear
 from zarathustra.core.rewards import compute_reward
 from zarathustra.core.statistics.worst_half import compute_proven_gain
-from zarathustra.scoring.owner_code.consent import Consent
-from zarathustra.sdk.evaluation import perturbed_baseline, preflight
+from zarathustra.sdk.evaluation import perturbed_baseline
 from zarathustra.sdk.evaluation.cliffs import check_cliffs
-from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.folders import load_project
 
 # A smaller order saves storage, but running out costs 400.
@@ -65,28 +63,17 @@ def test_worse_model_profits_from_a_small_test_but_not_from_the_advised_one(smal
     assert compute_lucky_fees(enlarged, advised, BOLD) < 1
 
 
-@pytest.mark.slow
-async def test_check_reports_the_failure_and_the_size_of_the_test(small, monkeypatch):
-    for limit in ("MIN_DRAWINGS", "MAX_DRAWINGS"):
-        monkeypatch.setattr(preflight, limit, 1)
-    monkeypatch.setattr(preflight, "SLOW_SECONDS", 0)
-    local = load_project(small[0] / "project")
-
-    tried = await preflight.run_evaluator_preflight(local.artefacts, local.terms, preflight.open_jailed)
-    rows = CheckReport(local, tried, 12).describe()
-
-    assert "lost 400 in one" in rows["caution"]
-    assert rows["failures"] == small[1].draft.notes["failures"]
+def test_check_and_publish_repeat_the_warning(small):
+    assert find_warnings(load_project(small[0] / "project").warnings) == find_warnings(small[1].draft.warnings)
 
 
-def test_search_repeats_in_the_sandbox_without_recording_consent_and_ends_with_its_work(small, monkeypatch):
+def test_search_repeats_and_ends_with_its_work(small, monkeypatch):
     project = small[1]
 
-    def search(terms=project.terms, *, is_trusted=True):
-        return check_cliffs(project.files, terms, project.files.spec.metadata.baseline_score, is_trusted=is_trusted)
+    def search(terms=project.terms):
+        return check_cliffs(project.files, terms, project.files.spec.metadata.baseline_score)
 
-    assert list(search(is_trusted=False).warnings) == find_warnings(project.draft.warnings)
-    assert not Consent.SANDBOXED.is_given(project.files.evaluator)
-    assert "too many, so limit what one failure costs" in search(replace(project.terms, fee=10**13)).warnings[0]
+    assert search() == find_warnings(project.draft.warnings)
+    assert "too many, so limit what one failure costs" in search(replace(project.terms, fee=10**13))[0]
     monkeypatch.setattr(perturbed_baseline, "MAX_WORK", 4 * perturbed_baseline.CALL_WORK)
-    assert search() == (4096, ())
+    assert search() == []

@@ -15,9 +15,13 @@ from zarathustra.formats.score_scale import ScoreScale
 from zarathustra.formats.spec import ProjectSpec
 from zarathustra.scoring.evaluation import build_jobs
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.sdk.evaluation import preflight
 from zarathustra.sdk.evaluation.clipping import describe_clipping
-from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING, _check_model_matters
+from zarathustra.sdk.evaluation.objections import Objection
+from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING, _check_model_matters, validate_soundness
+from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.publishing.folders import LocalProject
 
 HEAD = "import numpy as np\nSAMPLES = 256\n{range}\ndef evaluate(model, rng):\n    x = {x}\n    y = model(x)[:, 0]\n"
 DRAWN, FIXED = (f"{source}.uniform(-2, 2, (SAMPLES, 1))" for source in ("rng", "np.random.default_rng(7)"))
@@ -31,14 +35,16 @@ def build(loss=ERROR, *, x=DRAWN, loss_range=32.0):
 
 @pytest.fixture
 async def score(monkeypatch):
-    monkeypatch.setattr(preflight, "MIN_DRAWINGS", 2)
     monkeypatch.setattr(preflight, "MAX_DRAWINGS", 2)
     async with preflight.open_jailed() as opened:
         yield opened
 
 
-async def check(score, artefacts, run=preflight.score_on_random_seeds, **terms):
-    return await run(artefacts, replace(TERMS, rounds=16, **terms), lambda: nullcontext(score))
+async def check(score, artefacts, **changes):
+    terms = replace(TERMS, rounds=16, **changes)
+    job = preflight._build_job(artefacts, terms, None)
+    runs, _ = await preflight._score_on_many_seeds(score, job)
+    return await validate_soundness(score, job, runs, artefacts.spec, terms)
 
 
 @pytest.mark.parametrize(
@@ -60,9 +66,25 @@ async def test_publishing_refuses_an_unsound_project(score, artefacts, message):
         await check(score, artefacts)
 
 
-async def test_full_check_refuses_it_too(score):
-    with pytest.raises(Invalid, match="same test data"):
-        await check(score, build(x=FIXED), preflight.run_evaluator_preflight)
+async def test_check_objects_to_clipped_losses_and_scores_only_its_budget(score, tmp_path, monkeypatch):
+    rounds, run_round = [], OwnerCode.run_round
+
+    async def count_round(code, job, *arguments, **options):
+        rounds.append(job)
+        return await run_round(code, job, *arguments, **options)
+
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setattr(preflight, "QUICK_SECONDS", 0)
+    monkeypatch.setattr(OwnerCode, "run_round", count_round)
+    project = LocalProject(tmp_path, build(f"{ERROR} + 0.01", loss_range=4.0), replace(TERMS, rounds=32))
+    with pytest.raises(Invalid, match=r"clipped at LOSS_RANGE.*`force`"):
+        await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
+    assert 2 * 32 < len(rounds) <= 4 * 32
+
+    rounds.clear()
+    report = await check_contents(project, 12, force=True)
+    assert any("clipped at LOSS_RANGE" in warning for warning in report.warnings)
+    assert not rounds
 
 
 async def test_declarative_project_that_nobody_can_win_is_refused(score):
@@ -78,10 +100,11 @@ async def test_ordinary_projects_pass_without_a_warning(score):
     assert await check(score, build(f"{ERROR} * (x[:, 0] > 0) - 1e-7")) == ()
 
 
-async def test_fixed_inputs_with_random_targets_and_clipped_losses_are_warned_of(score):
+async def test_fixed_inputs_with_random_targets_and_clipped_losses_are_found(score):
     inputs, clipped = await check(score, build("(y - rng.normal(size=SAMPLES)) ** 2", x=FIXED, loss_range=0.5))
     assert "same inputs for every seed" in inputs
     assert "clipped at LOSS_RANGE" in clipped
+    assert [isinstance(finding, Objection) for finding in (inputs, clipped)] == [False, True]
 
 
 async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):

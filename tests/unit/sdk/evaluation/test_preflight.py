@@ -17,8 +17,9 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation import preflight
+from zarathustra.sdk.evaluation.partial_jobs import list_needed_rounds
 from zarathustra.sdk.evaluation.preflight import MAX_DRAWINGS, OpenScorer, Preflight, Score, run_evaluator_preflight
-from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_probes
+from zarathustra.sdk.evaluation.probes import build_probes
 
 ARTEFACTS = load_artefacts()
 TENSORS = parse_architecture(ARTEFACTS.architecture).tensors
@@ -122,23 +123,23 @@ async def test_evaluator_with_different_results_in_another_process_is_rejected(
         await try_with(run)
 
 
-async def test_too_short_attempt_error_gives_the_required_blocks() -> None:
-    with pytest.raises(Invalid, match=r"^bad_terms: attempt_blocks in terms.toml") as caught:
-        await run_evaluator_preflight(ARTEFACTS, replace(TERMS, attempt_blocks=1), open_with(score_by_seed))
-    assert caught.value.details["needed_blocks"] == 6
-
-
-async def test_slow_model_is_scored_once_with_a_single_comparison_model(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("lead", "winners", "extra_rounds"), [(-1, (), 0), (50_000, ("constant",), 16)])
+async def test_slow_test_spends_a_few_rounds_on_each_other_run(
+    monkeypatch: pytest.MonkeyPatch, lead: int, winners: tuple[str, ...], extra_rounds: int
+) -> None:
     monkeypatch.setattr(preflight, "SLOW_SECONDS", -1.0)
-    scored: list[int] = []
+    monkeypatch.setattr(preflight, "QUICK_SECONDS", 0.0)
+    rounds: list[int] = []
 
-    def run(job: ScoringJob, process: int) -> ModelRun:
-        run = score_by_seed(job, process)
-        scored.append(process)
-        return run
+    def run(job: ScoringJob, _process: int) -> ModelRun:
+        parse_parameters(job.parameters, TENSORS)
+        rounds.append(count := len(list_needed_rounds(job)))
+        score = {ARTEFACTS.parameters: 0, CONSTANT: lead}.get(job.parameters, -5_000)
+        return ModelRun((Micro(score),) * count, np.full(64 * count, 10**9 // (2 if score > 0 else 1)))
 
-    tried = await try_with(run)
-    assert (tried.drawings, [*tried.untrained], scored) == (1, [NEIGHBOUR], [0, 0])
+    tried = await run_evaluator_preflight(ARTEFACTS, replace(TERMS, rounds=32), open_with(run))
+    assert (tried.drawings, tried.paid_for_nothing) == (1, winners)
+    assert sum(rounds) == 32 + 3 * 4 + 8 + 8 + extra_rounds
 
 
 async def test_hanging_evaluator_is_reported_before_any_payment() -> None:

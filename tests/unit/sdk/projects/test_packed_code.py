@@ -3,10 +3,18 @@
 from pathlib import Path
 
 import pluggy
+import pytest
 
 from tests.kit.scoring.packed_projects import packed_data
+from zarathustra.core.errors import Invalid
 from zarathustra.formats.packages.contents import Library, Manifest, read_packages
-from zarathustra.sdk.projects.packed_code import check_packages, check_pulled_code, unpack, write_brief_section
+from zarathustra.sdk.projects.packed_code import (
+    check_licences,
+    check_pulled_code,
+    unpack,
+    validate_own_files,
+    write_brief_section,
+)
 
 INSTALLED = {"pluggy/__init__.py": Path(pluggy.__file__).read_bytes()}
 
@@ -41,10 +49,14 @@ def test_owners_files_are_unpacked_apart_from_libraries_and_edits_are_kept(tmp_p
     assert (tmp_path / "packed-code/owner/lab/env.py").read_text() == "edited"
 
 
-def test_owner_is_warned_of_copyleft_and_of_secrets_in_their_own_text_files():
-    secret = 'api_key = "hunter22"'
-    files = {"pluggy/a.py": secret, "lab/a.npy": b"\0" + secret.encode(), "lab/a.ini": secret.encode("utf-16")}
-    first, second = check_packages(pack(files, licence="GPL-3.0-or-later"))
-    assert "lab/a.ini may have a key" in first
-    assert "pluggy under a copyleft licence" in second
-    assert check_packages(pack({})) == []
+def test_secret_is_refused_only_in_the_owners_own_files():
+    secret = "hf_" + "x" * 34
+    validate_own_files(pack({"pluggy/a.py": secret}))
+    with pytest.raises(Invalid, match=r"lab/a\.ini has a Hugging Face token"):
+        validate_own_files(pack({"lab/a.ini": secret.encode("utf-16")}))
+
+
+def test_owner_is_warned_of_copyleft():
+    (warning,) = check_licences(pack({"pluggy/a.py": ""}, licence="GPL-3.0-or-later"))
+    assert "pluggy under a copyleft licence" in warning
+    assert check_licences(pack({})) == []

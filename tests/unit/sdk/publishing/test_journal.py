@@ -10,7 +10,8 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.terms import parse_terms
-from zarathustra.sdk.publishing.folders import ANY_LIMITS, LocalProject, open_project_payment
+from zarathustra.sdk.publishing.folders import ANY_LIMITS, LocalProject
+from zarathustra.sdk.publishing.journal import open_project_payment
 
 ARTEFACTS = Artefacts(b"architecture", b"parameters", b"evaluator", b"metadata", b"data")
 PROJECT = LocalProject(Path("/home/ada/houses"), ARTEFACTS, Terms(Wei(6), Wei(5), Wei(4), Wei(3), Wei(1)))

@@ -1,0 +1,265 @@
+"""The steps of publishing a project's folder, which `project publish` and the Python API share."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.formats.metadata import declare_counting, set_host_grades, set_released_by
+from zarathustra.sdk.accounts.payment_journal import Payment
+from zarathustra.sdk.competitions.host.class_files import has_kept_test_set, save_published_metadata
+from zarathustra.sdk.competitions.host.hosting import (
+    leave_test_set,
+    save_test_set_copy,
+)
+from zarathustra.sdk.competitions.host.reuse import validate_unused
+from zarathustra.sdk.competitions.leaderboard_rows import save_labels_copy, start_leaderboard
+from zarathustra.sdk.evaluation.objections import Objector
+from zarathustra.sdk.evaluation.preflight import (
+    open_jailed,
+)
+from zarathustra.sdk.evaluation.unsandboxed import NOT_SANDBOXED, open_unsandboxed
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.projects.hosted_files import validate_hosted_rows
+from zarathustra.sdk.projects.predecessor import PredecessorCheck
+from zarathustra.sdk.projects.quotes import quote_project, validate_funds
+from zarathustra.sdk.publishing.check_report import CheckReport
+from zarathustra.sdk.publishing.checking import check_contents
+from zarathustra.sdk.publishing.folders import NO_GOAL, LocalProject, fit_to_network, load_project, validate_hosting
+from zarathustra.sdk.publishing.journal import open_project_payment
+from zarathustra.sdk.publishing.owner import fund_project
+from zarathustra.sdk.publishing.relayer_payments import log_plan, send_payments
+from zarathustra.sdk.publishing.relayer_quotes import (
+    FreeEntryPlan,
+    RelayerBudget,
+    build_request,
+    choose_relayers,
+    fetch_quotes,
+)
+from zarathustra.sdk.publishing.siblings import SiblingCheck
+from zarathustra.sdk.publishing.twins import find_twin, object_to_twin
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice
+from zarathustra.telemetry.status_line import report_step, reporting_progress
+
+RELAYERS_GRADE: Final = (
+    "You cannot grade this class on your own machine, because {why}. It gets grades only if its test set is released "
+    "and checked in time."
+)
+
+
+@dataclass(frozen=True)
+class Publication:
+    """A project as it will be published, and the journal of its payment.
+
+    `existing` is the account's open project with the same files and terms. If there is one, nothing is left to do.
+    """
+
+    project: LocalProject
+    payment: Payment
+    existing: ProjectId | None = None
+
+
+async def publish_folder(
+    client: Client,
+    folder: Path,
+    *,
+    test_set: Path | None = None,
+    budget: RelayerBudget | None = None,
+    leave: bool | None = None,
+    force: bool = False,
+) -> ProjectId:
+    """Check and publish the project in a folder. A repeated call finishes or returns the same project.
+
+    `test_set` is the hidden test set, if it is not next to the folder. A competition's relayers are paid within
+    `budget`, and `leave` is as in `declare_release`. Raises Invalid if a check fails or the account cannot pay for the
+    project itself.
+    """
+    reader, account = client.reader, client.address
+    with reporting_progress("reading the project"):
+        local = load_project(folder, test_set)
+        publication = await prepare_publication(reader, account, local, log_notice, leave=leave, force=force)
+        if publication.existing is not None:
+            log_notice(Notice("published", describe_existing(publication.existing)))
+            return publication.existing
+        project, payment = publication.project, publication.payment
+        if project.sources:
+            log_notice(Notice("public source", project.describe_sources()))
+        for topic, text in project.describe_packages().items():
+            log_notice(Notice(topic, text))
+        for warning in project.warnings:  # before the scoring, which leaves time to interrupt the call
+            log_notice(build_warning(warning))
+        if not payment.is_begun:
+            report = await check_before_paying(reader, account, project, log_notice, force=force)
+            if isinstance(report.tried, Reason):
+                log_notice(build_warning(f"The evaluator was not tried: {report.tried.long}"))
+        if plan := await plan_free_entry(reader, account, project, payment, budget or RelayerBudget()):
+            log_plan(plan)
+        report_step("uploading the public files and paying")
+        project_id = await pay_for_project(client, project, payment)
+        paid = await send_payments(client, project_id, plan, log_notice) if plan else []
+        await share_labels(reader, project, project_id, log_notice, paid=paid)
+        await share_test_set(reader, account, project, project_id, log_notice)
+    payment.finish()
+    return project_id
+
+
+async def prepare_publication(
+    reader: Reader, account: Address, project: LocalProject, notify: Notify, *, leave: bool | None, force: bool
+) -> Publication:
+    """Settle a project's terms and rules. Raises Invalid if the network cannot host it, or if it duplicates another.
+
+    Once the payment has begun, nothing is refused: the project must be finished, whichever release began it.
+    """
+    project = await fit_to_network(reader, project)
+    payment = open_project_payment(reader.deployment, account, project)
+    project = declare_grading(declare_release(project, reader.network, leave=leave), reader.network, notify)
+    if payment.is_begun:
+        return Publication(project, payment)
+    twin = await find_twin(reader, account, project)
+    if twin and twin.is_identical and not force:
+        return Publication(project, payment, twin.project_id)
+    project = await validate_hosting(reader, project, force=force)
+    if project.lacks_goal and not force:
+        raise Invalid(Reason.BAD_TERMS, NO_GOAL.removesuffix("."))
+    if twin:
+        object_to_twin(twin, _build_objector(notify, force=force))
+    return Publication(project, payment)
+
+
+def describe_existing(project_id: ProjectId) -> str:
+    return f"project {project_id} is already open with the same files and terms, so nothing was paid"
+
+
+async def check_before_paying(
+    reader: Reader, account: Address, project: LocalProject, notify: Notify, *, force: bool
+) -> CheckReport:
+    """Run the checks of `project check`, and those of the account's funds and earlier projects. Raises Invalid.
+
+    `notify` gets the warnings that are not among the project's own. Skip this once the payment has begun: a paid
+    project must be finished even if the account is now empty or the deadline has passed.
+    """
+    objector, artefacts, terms = _build_objector(notify, force=force), project.artefacts, project.terms
+    await PredecessorCheck(reader, project.folder, artefacts, terms).run(objector)
+    await validate_unused(reader, project.test_set)
+    await validate_hosted_rows(project.spec.metadata, reader.network)
+    if url := project.spec.metadata.released_by:
+        info = await list_relayers(reader.network, first=url)[0].fetch_info()
+        if objection := info.find_format_objection(project.spec.opt_in_formats):
+            raise Invalid(Reason.BAD_ARGUMENT, f"{url} cannot keep the test set: {objection}")
+    validate_funds(await quote_project(reader, account, terms))
+    report = await check_contents(project, await fetch_block_seconds(reader.rpc), force=force)
+    shown = project.warnings
+    for warning in report.warnings:
+        if warning not in shown:
+            objector.warn(warning)
+    is_unsandboxed = NOT_SANDBOXED in report.warnings
+    await SiblingCheck(reader, account, artefacts, terms, objector).run(
+        open_unsandboxed if is_unsandboxed else open_jailed
+    )
+    return report
+
+
+def _build_objector(notify: Notify, *, force: bool) -> Objector:
+    return Objector(lambda text: notify(build_warning(text)), force)
+
+
+async def plan_free_entry(
+    reader: Reader, account: Address, project: LocalProject, payment: Payment, budget: RelayerBudget
+) -> FreeEntryPlan | None:
+    """Choose the relayers to pay, from what publishing leaves in the account. None if relayers play no part."""
+    if project.rules is None:
+        return None
+    terms, cost = project.terms, await quote_project(reader, account, project.terms)
+    request = build_request(
+        account, terms, project.spec, entrants=budget.entrants, is_invited=terms.invited_entries > 0
+    )
+    reserved = cost.gas_cost + (0 if payment.is_begun else cost.needed)  # gas once more, for releasing the test set
+    quotes = await fetch_quotes(reader.network, request, formats=project.spec.opt_in_formats)
+    return choose_relayers(request, quotes, budget, funds=cost.balance - reserved)
+
+
+async def share_labels(
+    reader: Reader, project: LocalProject, project_id: ProjectId, notify: Notify, *, paid: Sequence[str] = ()
+) -> str:
+    """Give the leaderboard's labels to a relayer, a `paid` one if possible. Return its URL, or warn if that fails."""
+    if project.leaderboard_labels:
+        try:
+            return await start_leaderboard(
+                reader, project_id, project.leaderboard_labels, first=next(iter(paid), ""), notify=notify
+            )
+        except ZarathustraError as error:
+            command = f"zarathustra project start-leaderboard {project_id}"
+            can_retry = bool(reader.network.relayers) and not error.has_own_remedy
+            retry = f" Try again with `{command}`." if can_retry else ""
+            notify(build_warning(f"The public leaderboard has not started: {error.message}.{retry}"))
+    return ""
+
+
+def declare_release(project: LocalProject, network: Network, *, leave: bool | None) -> LocalProject:
+    """Write into the rules whether the first relayer gets the test set, as a private network's does for a class.
+
+    A folder that has kept its labels secret does so again by default, because a release cannot be undone.
+    Open the payment's journal first, so that repeating a command with another choice cannot pay twice.
+    """
+    is_possible = project.rules is not None and bool(network.relayers)
+    if leave is None:
+        leave = is_possible and network.is_private and project.terms.is_class and not has_kept_test_set(project.folder)
+    if leave and not is_possible:
+        raise Invalid(Reason.BAD_ARGUMENT, "only a competition that a relayer serves can leave its test set there")
+    if leave and project.terms.max_reward and not network.is_private:
+        raise Invalid(Reason.BAD_ARGUMENT, "a relayer with the test set could take the prize, so release it yourself")
+    return _replace_metadata(project, set_released_by(project.artefacts.metadata, network.relayers[0] if leave else ""))
+
+
+def declare_grading(project: LocalProject, network: Network, notify: Notify) -> LocalProject:
+    """Write into a class's rules that its host grades the entries, or warn if that is impossible."""
+    if not project.terms.is_class:
+        return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=False))
+    obstacles = {
+        "the network has no relayer": not network.relayers,
+        "the project has no release key": project.spec.metadata.release_key is None,
+    }
+    if why := next((text for text, applies in obstacles.items() if applies), None):
+        notify(build_warning(RELAYERS_GRADE.format(why=why)))
+    return _replace_metadata(project, set_host_grades(project.artefacts.metadata, host_grades=why is None))
+
+
+def _replace_metadata(project: LocalProject, metadata: bytes) -> LocalProject:
+    if metadata == project.artefacts.metadata:
+        return project
+    return replace(project, artefacts=replace(project.artefacts, metadata=metadata))
+
+
+async def share_test_set(
+    reader: Reader, host: Address, project: LocalProject, project_id: ProjectId, notify: Notify
+) -> str:
+    """Leave the test set with the relayer that the rules name, if any. Return its URL, or warn if that fails."""
+    if project.spec.metadata.released_by:
+        try:
+            return await leave_test_set(reader, host, project_id, project.test_set)
+        except ZarathustraError as error:
+            retry = f"Try again with `zarathustra project leave-test-set {project_id}`, or release it yourself."
+            notify(build_warning(f"The relayer does not have the test set: {error.message}. {retry}"))
+    return ""
+
+
+async def pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:
+    """Save a private copy of the hidden test set, and publish. Call `payment.finish` once the user knows the result."""
+    if project.test_set:
+        save_test_set_copy(project.test_set)
+    if project.leaderboard_labels:
+        save_labels_copy(project.leaderboard_labels)
+    if project.spec.metadata.host_grades:
+        try:
+            save_published_metadata(project.folder, declare_counting(project.artefacts.metadata))
+        except Invalid:
+            log_notice(
+                build_warning(f"{project.folder} cannot be written, so `grades --folder` will not work with it.")
+            )
+    return await fund_project(client, project.artefacts, project.terms, payment=payment, test_set=project.test_set)

@@ -80,10 +80,8 @@ async def validate_soundness(
     if (share := await measure_clipped_share(score, job, first, spec)) >= MANY_CLIPPED:
         setting = "LOSS_RANGE" if spec.has_python_evaluator else "loss_range"
         warnings.append(
-            Objection(
-                f"{format_share(share)} of the baseline's losses are clipped at {setting}, so a model that is far "
-                f"worse on those samples loses nothing, and can win. Raise {setting}, or train the baseline first."
-            )
+            f"{format_share(share)} of the baseline's losses are clipped at {setting}, so its score is too good, and "
+            f"progress on those samples may go unpaid. Raise {setting}, or train the baseline first."
         )
     return tuple(warnings)
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from devnet.example import load_artefacts
+from tests.kit import line_project
 from tests.kit.scoring.goal_projects import goal_evaluator, goal_request
 from tests.kit.simnet.projects import TERMS
 from zarathustra.core.errors import Invalid
@@ -18,7 +19,6 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.sdk.evaluation import preflight
 from zarathustra.sdk.evaluation.clipping import describe_clipping
-from zarathustra.sdk.evaluation.objections import Objection
 from zarathustra.sdk.evaluation.soundness import SOLVES_NOTHING, _check_model_matters, validate_soundness
 from zarathustra.sdk.publishing.checking import check_contents
 from zarathustra.sdk.publishing.folders import LocalProject
@@ -66,7 +66,7 @@ async def test_publishing_refuses_an_unsound_project(score, artefacts, message):
         await check(score, artefacts)
 
 
-async def test_check_objects_to_clipped_losses_and_scores_only_its_budget(score, tmp_path, monkeypatch):
+async def test_check_scores_only_its_budget_and_is_reused(score, tmp_path, monkeypatch):
     rounds, run_round = [], OwnerCode.run_round
 
     async def count_round(code, job, *arguments, **options):
@@ -76,15 +76,23 @@ async def test_check_objects_to_clipped_losses_and_scores_only_its_budget(score,
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     monkeypatch.setattr(preflight, "QUICK_SECONDS", 0)
     monkeypatch.setattr(OwnerCode, "run_round", count_round)
-    project = LocalProject(tmp_path, build(f"{ERROR} + 0.01", loss_range=4.0), replace(TERMS, rounds=32))
-    with pytest.raises(Invalid, match=r"clipped at LOSS_RANGE.*`force`"):
-        await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
-    assert 2 * 32 < len(rounds) <= 4 * 32
+    project = LocalProject(tmp_path, build(f"{ERROR} + 0.01"), replace(TERMS, rounds=32))
+    report = await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
+    assert 2 * 32 < len(rounds) <= 5 * 32
 
     rounds.clear()
-    report = await check_contents(project, 12, force=True)
-    assert any("clipped at LOSS_RANGE" in warning for warning in report.warnings)
+    assert await check_contents(project, 12) == report
     assert not rounds
+
+
+async def test_baseline_that_meets_the_goal_is_refused_unless_that_is_meant(score, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    files = replace(line_project.build_artefacts(), parameters=line_project.build_model(line_project.GOAL / 2))
+    project = LocalProject(tmp_path, files, replace(line_project.LINE_TERMS, rounds=16))
+    with pytest.raises(Invalid, match=r"already meets the goal.*`force`"):
+        await check_contents(project, 12, open_scorer=lambda: nullcontext(score))
+    (overridden,) = (report := await check_contents(project, 12, force=True)).overridden
+    assert overridden in report.warnings
 
 
 async def test_declarative_project_that_nobody_can_win_is_refused(score):
@@ -100,11 +108,10 @@ async def test_ordinary_projects_pass_without_a_warning(score):
     assert await check(score, build(f"{ERROR} * (x[:, 0] > 0) - 1e-7")) == ()
 
 
-async def test_fixed_inputs_with_random_targets_and_clipped_losses_are_found(score):
+async def test_fixed_inputs_with_random_targets_and_clipped_losses_are_warned_of(score):
     inputs, clipped = await check(score, build("(y - rng.normal(size=SAMPLES)) ** 2", x=FIXED, loss_range=0.5))
     assert "same inputs for every seed" in inputs
     assert "clipped at LOSS_RANGE" in clipped
-    assert [isinstance(finding, Objection) for finding in (inputs, clipped)] == [False, True]
 
 
 async def test_clipping_is_reported_at_both_ends_in_the_owners_unit(score):

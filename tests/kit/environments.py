@@ -114,6 +114,21 @@ class Goals(Matching):
         self.observation_space = spaces.Dict({name: build_space("box") for name in names})
 
 
+class Thermostat(gym.Env):
+    """Pays for telling whether a temperature is above its mean of 20."""
+
+    observation_space, action_space = spaces.Box(0, 40, (1,)), spaces.Discrete(2)
+
+    def reset(self, *, seed=None, options=None):
+        super().reset(seed=seed)
+        self.shown = self.np_random.uniform(15, 25, 1).astype(np.float32)
+        return self.shown, {}
+
+    def step(self, action):
+        reward = float(action == (self.shown[0] > 20))
+        return self.reset()[0], reward, False, False, {}
+
+
 class VecScaling(VecEnvWrapper):
     def __init__(self, venv, observations=1, actions=1, rewards=1):
         super().__init__(venv)

@@ -111,18 +111,31 @@ def validate_statistics(model: Any) -> None:
     if model._last_original_obs is None:
         return
     if vec_normalize := find_vec_normalize(model):
-        seen = min(running.count for running in list_statistics(vec_normalize).values())
+        seen = _count_observations(vec_normalize)
         if seen < 1 or (is_reloaded(model) and seen < min(FEW_OBSERVATIONS, model.num_timesteps / 2)):
             why = f"the model is trained, but its VecNormalize is new, and has seen {seen:,.0f} observations"
             raise Invalid(Reason.BAD_ARGUMENT, f"{why}. {RESTORE}")
         return
     is_on_policy = not hasattr(model, "replay_buffer")
-    if is_on_policy and model.get_vec_normalize_env() is None and _has_real_observations(model):
+    if is_on_policy and may_lack_statistics(model):
         raise Invalid(
             Reason.BAD_ARGUMENT,
             f"the model was trained with VecNormalize, but now has none. {RESTORE}. If it normalized only rewards, "
             "wrap the environment in `VecNormalize(venv, norm_obs=False)`",
         )
+
+
+def may_lack_statistics(model: Any) -> bool:
+    """Return whether a model may have been trained with statistics that it no longer has."""
+    if model._last_original_obs is None:
+        return False
+    if vec_normalize := find_vec_normalize(model):
+        return bool(_count_observations(vec_normalize) < model.num_timesteps / 2)
+    return model.get_vec_normalize_env() is None and _has_real_observations(model)
+
+
+def _count_observations(vec_normalize: Any) -> float:
+    return min(float(running.count) for running in list_statistics(vec_normalize).values())
 
 
 def list_statistics(vec_normalize: Any) -> dict[str, Any]:

@@ -100,6 +100,18 @@ def have_different_means(first: Sequence[float], second: Sequence[float]) -> boo
     return bool(abs(np.mean(first) - np.mean(second)) > STANDARD_ERRORS * standard_error + rounding)
 
 
+def is_below(returns: Sequence[float], others: Sequence[float]) -> bool:
+    """Return whether the mean of some returns is below that of others, by more than two standard errors."""
+    standard_error = sqrt(np.var(returns) / len(returns) + np.var(others) / len(others))
+    return bool(np.mean(others) - np.mean(returns) > 2 * standard_error + ROUNDING * np.abs(others).max())
+
+
+def is_recovered(returns: Sequence[float], recorded: Sequence[float], repaired: Sequence[float]) -> bool:
+    """Return whether a repair wins back at least half of what a model has lost since its record."""
+    halfway = (np.mean(returns) + np.mean(recorded)) / 2
+    return is_below(returns, repaired) and bool(np.mean(repaired) >= halfway)
+
+
 def is_far_below(returns: Sequence[float], recorded: Sequence[float]) -> bool:
     """Return whether a model does far worse than in nearly all the episodes that its training has recorded."""
     optimistic = np.mean(returns) + 2 * np.std(returns) / sqrt(len(returns))

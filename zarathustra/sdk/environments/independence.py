@@ -13,7 +13,7 @@ from typing import Any, Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.environments.differences import STARTS, Difference, Play, are_equal, find_difference
-from zarathustra.sdk.environments.playing import POLICY_EPISODES, Player, Records, take_within
+from zarathustra.sdk.environments.playing import POLICY_EPISODES, Player, Records, seed_globals, take_within
 
 # Opens a function that builds environments. Its argument, an attempt's number, seeds the generators that have no seed.
 Source = Callable[[int], AbstractContextManager[Callable[[], Any]]]
@@ -96,10 +96,17 @@ def _compare_reused_with_new(player: Player, source: Source, copies: int) -> Dif
 
 def require_varied_episodes(player: Player, source: Source) -> None:
     """Raise Invalid if other seeds change no episode."""
-    play, play_others = in_turn(player, source), in_turn(replace(player, first_seed=2 * POLICY_EPISODES), source)
+
+    def play(numbers: Iterable[int], attempt: int) -> Records:
+        shifted = replace(player, first_seed=2 * POLICY_EPISODES * attempt, seeds_globals=False)
+        with source(attempt) as make:
+            seed_globals(attempt, 0)  # only once, because the environment may seed them with a constant
+            with closing(make()) as env:
+                return shifted.play_in_turn(env, numbers)
+
     for numbers in (range(1), plan_episodes()):  # one episode is usually enough
         expected = play(numbers, 0)
-        if not are_equal(expected, play_others(expected, 1)):
+        if not are_equal(expected, play(expected, 1)):
             return
     raise Invalid(Reason.BAD_EVALUATOR, FIXED_EPISODES)
 

@@ -8,10 +8,10 @@ from typing import Any, Final
 import numpy as np
 import torch
 
-from zarathustra.converters.modules.vec_envs import RESTORE, find_vec_normalize
+from zarathustra.converters.modules.vec_envs import RESTORE, find_vec_normalize, may_lack_statistics
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.environments.differences import have_different_means, is_far_below
+from zarathustra.sdk.environments.differences import have_different_means, is_below, is_far_below, is_recovered
 from zarathustra.sdk.environments.evaluator import EnvironmentTest
 from zarathustra.sdk.environments.independence import SEED_EVERYTHING
 from zarathustra.sdk.environments.playing import Act, seed_globals, take_within
@@ -89,21 +89,53 @@ def require_same_score(returns: Sequence[float], test: EnvironmentTest) -> None:
 def require_recorded_score(
     model: Any, returns: Sequence[float], make: Callable[[], Any], test: EnvironmentTest
 ) -> None:
-    """Raise Invalid if a model does far worse than its training has recorded, as it does without its VecNormalize."""
+    """Raise Invalid if a model does far worse than its training has recorded, or worse for lack of its statistics.
+
+    A moderate loss alone proves nothing, because the last updates of a DQN often cause one.
+    """
     episodes = list(model.ep_info_buffer or ())[-RECENT_EPISODES:]
     if len(episodes) < MIN_EPISODES or any(episode["l"] > test.steps for episode in episodes):
         return
     recorded = [float(episode["r"]) for episode in episodes]
-    if not is_far_below(returns, recorded):
+    if not is_below(returns, recorded):
         return
+
+    def play(act: Act) -> list[float]:
+        return play_sequentially(make, act, test.steps)
+
     # The record is of a policy that explores, which may do better than one that always takes its best action.
-    if is_far_below(play_sequentially(make, predict_with(model, test, sample=True), test.steps), recorded):
-        raise Invalid(
-            Reason.BAD_ARGUMENT,
-            f"the model's mean return in `env` is {np.mean(returns):.4g}, but it recorded {np.mean(recorded):.4g} at "
-            f"the end of its training. It has probably lost its VecNormalize, or `env` lacks a wrapper. {RESTORE}. "
-            f"{IF_MEANT}",
-        )
+    if is_far_below(returns, recorded) and is_far_below(play(predict_with(model, test, sample=True)), recorded):
+        cause = "It has probably lost its VecNormalize, or `env` lacks a wrapper"
+    elif may_lack_statistics(model) and is_recovered(returns, recorded, play(_predict_standardized(model, test))):
+        cause = "It recovers on standardized observations, so it has lost its VecNormalize"
+    else:
+        return
+    raise Invalid(
+        Reason.BAD_ARGUMENT,
+        f"the model's mean return in `env` is {np.mean(returns):.4g}, but it recorded {np.mean(recorded):.4g} at the "
+        f"end of its training. {cause}. {RESTORE}. {IF_MEANT}",
+    )
+
+
+def _predict_standardized(model: Any, test: EnvironmentTest) -> Act:
+    """Return `predict` behind running statistics, which start from nothing, like those of a new VecNormalize."""
+    from stable_baselines3.common.running_mean_std import RunningMeanStd
+
+    statistics: dict[str, Any] = {}
+
+    def standardize(batch: Any, key: str = "") -> Any:
+        if isinstance(batch, dict):
+            return {name: standardize(part, name) for name, part in batch.items()}
+        if batch.dtype.kind != "f":
+            return batch
+        running = statistics.setdefault(key, RunningMeanStd(shape=batch.shape[1:]))
+        running.update(batch)
+        return ((batch - running.mean) / np.sqrt(running.var + 1e-8)).clip(-10, 10).astype(np.float32)
+
+    def act(observation: Any, _rng: np.random.Generator) -> Any:
+        return model.predict(standardize(test.stack_observations([observation])), deterministic=True)[0][0]
+
+    return act
 
 
 def describe_score(returns: Sequence[float], operator_score: float) -> str:

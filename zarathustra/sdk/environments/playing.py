@@ -43,6 +43,7 @@ class Player:
     """Plays episodes of up to `steps` steps, with a pool of random `actions` or with a `policy`.
 
     `first_seed` shifts all seeds. With `warms_up`, each episode follows the same few steps, which are not recorded.
+    Without `seeds_globals`, the global generators run on, as they do in a round.
     """
 
     actions: Sequence[Any]
@@ -50,6 +51,7 @@ class Player:
     steps: int
     first_seed: int = 0
     warms_up: bool = False
+    seeds_globals: bool = True
 
     def play_in_turn(self, env: Any, numbers: Iterable[int]) -> Records:
         """Play episodes one after the other in one environment, as a training loop does."""
@@ -80,7 +82,7 @@ class Player:
         try:
             if self.warms_up:
                 self._warm_up(env, number)
-            seed_globals(seed, 0)
+            self._seed_globals(seed, 0)
             observation, _ = env.reset(seed=seed)
             record.observations.append(summarize_observation(observation))
             for step in range(self.steps):
@@ -88,8 +90,8 @@ class Player:
                 if number >= POLICY_EPISODES:
                     action = self.policy(observation, rng)
                 elif step % HOLDS[number % len(HOLDS)] == 0:
-                    action = self.actions[rng.integers(len(self.actions))]
-                seed_globals(seed, step + 1)
+                    action = self.actions[int(rng.integers(len(self.actions)))]
+                self._seed_globals(seed, step + 1)
                 observation, reward, terminated, truncated, _ = env.step(deepcopy(action))
                 record.observations.append(summarize_observation(observation))
                 record.rewards.append(float(reward))
@@ -97,6 +99,10 @@ class Player:
                     return
         except Exception as error:  # noqa: BLE001  (an environment may reject a random action in any way)
             record.error = type(error).__name__
+
+    def _seed_globals(self, seed: int, step: int) -> None:
+        if self.seeds_globals:
+            seed_globals(seed, step)
 
     def _warm_up(self, env: Any, number: int) -> None:
         if number % 3 == 0:  # a constant number of extra resets would hide a counter with a matching period

@@ -140,3 +140,12 @@ def test_reloaded_model_far_below_its_record_is_refused(kit, tmp_path):
     with pytest.raises(Invalid, match=r"recorded 30 .*VecNormalize"):
         kit.check(reload(-balancing), kit.pole)
     assert set(kit.check(reload(balancing), kit.pole, max_steps=5)) == {5}
+
+
+def test_reloaded_model_that_recovers_on_standardized_observations_is_refused(kit, tmp_path):
+    model = kit.build_model("DQN", kit.Thermostat, policy_kwargs={"net_arch": []}).learn(1)
+    model.q_net.q_net[0].load_state_dict({"weight": torch.tensor([[-1.0], [1.0]]), "bias": torch.zeros(2)})
+    model.ep_info_buffer.extend([{"r": recorded, "l": 20} for recorded in (8, 20, 20, 20) * 5])  # 10 is not far below
+    model.save(tmp_path / "dqn.zip")
+    with pytest.raises(Invalid, match="recovers on standardized observations"):
+        kit.check(type(model).load(tmp_path / "dqn.zip"), kit.Thermostat, max_steps=20)

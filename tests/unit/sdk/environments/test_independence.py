@@ -9,7 +9,7 @@ import pytest
 
 from zarathustra import Invalid
 from zarathustra.sdk.environments import independence
-from zarathustra.sdk.environments.differences import have_different_means, is_far_below
+from zarathustra.sdk.environments.differences import have_different_means, is_far_below, is_recovered
 from zarathustra.sdk.environments.playing import POLICY_EPISODES, Player, summarize_observation
 from zarathustra.sdk.environments.sources import opening
 
@@ -24,6 +24,7 @@ NOISE = {
     "unseeded global": lambda env: env.module.unseeded.normal(),
     "fixed": lambda env: env.fixed.random(),
     "fixed global": lambda env: env.module.fixed.random(),
+    "reseeded": lambda env: np.random.seed(env.steps) or np.random.normal(),
     "none": lambda _env: 0.0,
 }
 
@@ -114,7 +115,7 @@ def test_shared_state_is_refused_unless_a_round_has_one_episode(noise):
     independence.require_independent_episodes(PLAYER, shelf, 1)
 
 
-@pytest.mark.parametrize("noise", ["none", "fixed"])
+@pytest.mark.parametrize("noise", ["none", "fixed", "reseeded"])
 def test_environment_that_ignores_its_seed_is_refused(noise):
     with pytest.raises(Invalid, match="same episode for every seed"):
         independence.require_varied_episodes(PLAYER, source(noise))
@@ -164,3 +165,8 @@ def test_only_a_clear_difference_of_returns_counts(first, second, is_different):
 )
 def test_return_is_far_below_the_record_only_beyond_doubt(returns, recorded, is_far):
     assert is_far_below(returns, recorded) is is_far
+
+
+@pytest.mark.parametrize(("repaired", "expected"), [([-100, -160] * 5, True), ([-195] * 9, False), ([-200] * 9, False)])
+def test_repair_must_win_back_half_of_the_loss(repaired, expected):
+    assert is_recovered([-200] * 9, [-120, -190] * 10, repaired) is expected

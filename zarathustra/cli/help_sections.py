@@ -82,7 +82,8 @@ OPTIONS: Final[Mapping[str, Sections]] = {
             "--module --evaluator --packages --weights --goal --higher-is-better --best --reward --duration"
         ),
         "Generated text as its test, with --tokenizer": "--max-new-tokens",
-        "A Gymnasium environment as its test": "--env --vec-normalize --episodes --max-steps --sample-actions",
+        "A Gymnasium environment as its test": "--env --vec-normalize --episodes --max-steps --sample-actions "
+        "--differs-from-training",
         "A competition for your PyTorch model": (
             "--test --validation --loss --call --class-name --labels --ignore-index --ordered --unproven --hosted-at"
         ),

@@ -9,13 +9,16 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
 CHOOSE_DIRECTION: Final = "pass `higher_is_better` (--higher-is-better or --lower-is-better)"
-STATE_DIRECTION: Final = f"Pass `best` (--best), a perfect model's value, such as 0 for an error, or {CHOOSE_DIRECTION}"
 
 
 def require_direction(function: str, *, higher_is_better: bool | None, best: float | None) -> None:
     """Raise Invalid(BAD_SETTING) unless the owner has said which values of this function are better."""
     if higher_is_better is None and best is None:
-        raise Invalid(Reason.BAD_SETTING, f"your `{function}` could return losses or scores. {STATE_DIRECTION}")
+        raise Invalid(
+            Reason.BAD_SETTING,
+            f"your `{function}` could return losses or scores. Pass `best` (--best), a perfect model's value, such as "
+            f"0 for an error, or {CHOOSE_DIRECTION}",
+        )
 
 
 def infer_direction(best: float, mean: float, extremes: tuple[float, float], goal: float | None = None) -> bool:

@@ -14,7 +14,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.score_scale import MAX_REPEATS, ScoreScale
 from zarathustra.scoring.owner_code.arrays import Array
-from zarathustra.sdk.continuous.direction import STATE_DIRECTION, infer_direction
+from zarathustra.sdk.continuous.direction import infer_direction
 
 MIN_ERRORS: Final = 8  # in a batch; with fewer, even a perfect model ties with the champion on too many batches
 # Shares of the baseline's distance from the best value.
@@ -108,7 +108,9 @@ def _ask_for_goal(baseline: Baseline, objective: Objective, batch_rounds: int) -
     example = _choose_example_of_best(mean, is_higher_better=bool(objective.is_higher_better))
     goal = suggest_goal(baseline, example, batch_rounds)
     advice = f"{why}. If a perfect model's were {example:g}, you could choose goal={goal!r} and best={example:g}"
-    return advice if objective.is_higher_better is not None else f"{advice}. {STATE_DIRECTION}"
+    if objective.is_higher_better is None:
+        return f"{advice}. For a score, `best` (--best) is the highest possible value instead"
+    return advice
 
 
 def _choose_example_of_best(mean: float, *, is_higher_better: bool) -> float:

@@ -100,7 +100,7 @@ class OwnFile:
 class Repetition(NamedTuple):
     """How often a round runs `evaluate`, and the number of calls to the model after which it stops early."""
 
-    count: int = 1
+    runs: int = 1
     max_calls: int = 0
 
 

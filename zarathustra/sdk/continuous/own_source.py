@@ -55,7 +55,8 @@ def _add_placeholder(lines: list[bytes], body: list[ast.stmt], parameters: list[
     functions = [node for node in body if isinstance(node, ast.FunctionDef) and node.name == "evaluate"]
     if not functions or len(functions[0].args.posonlyargs + functions[0].args.args) == len(parameters):
         return
-    index = min(node.lineno for node in [functions[0], *functions[0].decorator_list]) - 1
+    decorators = functions[0].decorator_list
+    index = (decorators[0].lineno if decorators else functions[0].lineno) - 1
     placeholder = PLACEHOLDER.format(", ".join(parameters)).encode()
     if index and not lines[index - 1].strip():
         lines[index - 1] = placeholder  # in place of a blank line, so that errors keep their line numbers

@@ -95,7 +95,7 @@ def _add_rounds(
 ) -> limits.Size:
     longest = replace(size.effort, rounds=MAX_ROUNDS)
     round_seconds = max(longest_seconds, min(trial_round.seconds for trial_round in trial.rounds))
-    is_small = trial.baseline.samples * size.repetition.count < SMALL_ROUND
+    is_small = trial.baseline.samples * size.repetition.runs < SMALL_ROUND
     is_fast = round_seconds < limits.SLOW_ROUND_SECONDS
     has_time = MAX_ROUNDS * longest.times * CALL_SECONDS <= MAX_CALLING_SECONDS
     is_affordable = is_fast and has_time and limits.fits_budget(architecture, longest)

@@ -97,7 +97,7 @@ def require_collapse_is_seen(leads: Array, size: limits.Size) -> None:
     """Raise Invalid(BAD_EVALUATOR) if the collapsed champion, which is public, would win often enough to profit."""
     batches, rounds_in_batch, deciding = get_batching(size.effort.rounds)
     rng = np.random.default_rng(0)
-    batch_leads = rng.choice(leads, (SIMULATED_TESTS, rounds_in_batch * size.repetition.count)).mean(axis=1)
+    batch_leads = rng.choice(leads, (SIMULATED_TESTS, rounds_in_batch * size.repetition.runs)).mean(axis=1)
     tests = np.sort(rng.choice(batch_leads, (SIMULATED_TESTS, batches)), axis=1)
     if (chance := (tests[:, :deciding].sum(axis=1) > 0).mean()) > 1 / MAX_FEES_IN_REWARD:
         raise Invalid(

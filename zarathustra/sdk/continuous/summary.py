@@ -31,8 +31,8 @@ def describe_scoring(
         "goal": _describe_goal(measure),
         "limits": f"a test round may call the model {calls}, on up to {size.effort.samples:,} samples; {clip}",
     }
-    if size.repetition.count > 1:
-        notes["repeats"] = f"a round runs your small test {size.repetition.count:,} times, so that rare failures show"
+    if size.repetition.runs > 1:
+        notes["repeats"] = f"a round runs your small test {size.repetition.runs:,} times, so that rare failures show"
     if size.spare_calls:
         needed = size.effort.times - size.spare_calls
         notes["spare calls"] = (

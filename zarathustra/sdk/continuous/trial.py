@@ -115,7 +115,7 @@ def repeat_trial(
             return None
         repeated.append(np.array([np.minimum(values, trial.highest_loss).mean() for values in runs]))
         report_rounds(len(repeated), len(trial.rounds))
-    return None if _has_drift(repeated) else replace(trial, repeats=repetition.count, repeated=repeated)
+    return None if _has_drift(repeated) else replace(trial, repeats=repetition.runs, repeated=repeated)
 
 
 def _has_drift(repeated: Sequence[Array]) -> bool:

@@ -113,8 +113,8 @@ def write_evaluator(evaluator: OwnFile, wrapper: Wrapper) -> bytes:
 def _write_scale(wrapper: Wrapper) -> str:
     scale = wrapper.scale
     line = {"name": scale.name, "best": scale.best, "scale": scale.scale, "goal": scale.goal}
-    if wrapper.repetition.count > 1:
-        line["repeats"] = wrapper.repetition.count
+    if wrapper.repetition.runs > 1:
+        line["repeats"] = wrapper.repetition.runs
     return json.dumps(line, ensure_ascii=False)
 
 
@@ -133,7 +133,7 @@ def _write_restorer(evaluator: OwnFile) -> str:
 
 
 def _write_scoring(repetition: Repetition, data: str) -> str:
-    if repetition.count == 1:
+    if repetition.runs == 1:
         return SCORE_ONCE.format(data=data)
     library = inspect.getsource(repeat)
-    return SCORE_REPEATEDLY.format(library=library, data=data, count=repetition.count, max_calls=repetition.max_calls)
+    return SCORE_REPEATEDLY.format(library=library, data=data, count=repetition.runs, max_calls=repetition.max_calls)

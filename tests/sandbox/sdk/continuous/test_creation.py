@@ -219,7 +219,7 @@ def test_unusable_evaluator_is_refused_before_anything_is_written(create, tmp_pa
     ("options", "message"),
     [
         ({"goal": None}, r"pass `goal` \(--goal\).* loss is (0\.9|1).* goal=0\.00\d+$"),
-        ({"goal": None, "best": None}, r"goal=0\.00\d+ and best=0\. Pass `best`"),
+        ({"goal": None, "best": None}, r"goal=0\.00\d+ and best=0\. For a score"),
         ({"goal": 0.1, "best": None}, "could return losses or scores"),
     ],
 )

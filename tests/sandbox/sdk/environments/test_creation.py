@@ -47,7 +47,7 @@ def owner(kit, make):
 @pytest.fixture(scope="module")
 def normalized(owner, make, tmp_path_factory):
     draft = create(folder := tmp_path_factory.mktemp("normalized"), owner, make)
-    assert not any("cannot affect the score" in warning for warning in draft.warnings)
+    assert "unused" not in draft.notes
     assert draft.notes["your score"].endswith(f"{draft.operator_score:.4g} for operators")
     return folder
 
